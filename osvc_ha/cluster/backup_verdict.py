@@ -8,6 +8,7 @@ from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.measures import Measure, Measures, spoken
+from osvc_ha.planner.records import Format
 from osvc_ha.planner.types import Facts
 
 BACKUP = "backup"
@@ -45,6 +46,9 @@ class Task(NamedTuple):
     def hangs_from(self) -> float:
         """When the one that runs has taken too long."""
         return self.began + max(HOUR, SLOWER * self.seconds)
+
+
+TASK_FORMAT = Format(Task, 1, in_status=True)
 
 
 class Verdict(NamedTuple):

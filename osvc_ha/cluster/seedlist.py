@@ -7,15 +7,15 @@ MongoDB's drivers enforce their DNS seed list specification. The members have th
 
 from __future__ import annotations
 
-import json
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Optional, Tuple
+from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.label_options import port
 from osvc_ha.cluster.types import full_path
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.records import Format
 
 USUAL_PORT = 27017
 # The mongo system writes its members here, and the dns system of the node reads them. A keyword may name another place.
@@ -99,20 +99,28 @@ def seedlist_file(directory: Path, service: str) -> Path:
     return directory / f"{full_path(service).replace('/', '.')}.json"
 
 
+class _Stored(NamedTuple):
+    """A seed list in that file."""
+
+    replica_set: str
+    auth_source: str
+    members: Tuple[Tuple[str, int], ...]
+    tls: bool = False
+
+
+SEEDLIST_FORMAT = Format(_Stored, 1, in_status=True)
+
+
 def render_seedlist(seeds: Seedlist) -> str:
     """Return the text of that file. Hosts are absolute names."""
-    members = [[host, number] for host, number in seeds.members]
-    return (
-        json.dumps({"replica_set": seeds.replica_set, "auth_source": seeds.auth_source, "tls": seeds.tls, "members": members}, indent=1)
-        + "\n"
-    )
+    return SEEDLIST_FORMAT.dump(_Stored(seeds.replica_set, seeds.auth_source, seeds.members, seeds.tls)) + "\n"
 
 
 def parse_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
     """Return the seed list in the text of that file, as ``name``; None when there is no file, or it is damaged."""
     try:
-        found = json.loads(text or "")
-        members = tuple((str(host), int(number)) for host, number in found["members"])
-        return Seedlist(name, str(found["replica_set"]), str(found["auth_source"]), members, tls=found.get("tls") is True)
-    except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+        stored = SEEDLIST_FORMAT.load(text or "", "the seed list")
+        members = tuple((str(host), int(number)) for host, number in stored.members)
+    except (ObserveError, ValueError, TypeError, OverflowError):
         return None
+    return Seedlist(name, stored.replica_set, stored.auth_source, members, tls=stored.tls)

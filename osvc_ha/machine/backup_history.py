@@ -5,7 +5,6 @@ The files lie beside the keyword `directory`. So they are in no backup, and move
 
 from __future__ import annotations
 
-import json
 import os
 from contextlib import suppress
 from dataclasses import replace
@@ -13,7 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Optional
 
-from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION, Task, Verdict, max_age
+from osvc_ha.cluster.backup_verdict import BACKUP, TASK_FORMAT, VERIFICATION, Task, Verdict, max_age
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
@@ -49,9 +48,10 @@ def read(config: Any, word: str, host: Host) -> Task:
 
 
 def _read(config: Any, word: str, host: Host) -> Task:
-    with suppress(HaError, ValueError, TypeError, AttributeError):
-        reported = json.loads(host.read(_file(config, word)) or "{}")
-        return Task(*(type(usual)(reported.get(name, usual)) for name, usual in Task()._asdict().items()))
+    file = _file(config, word)
+    with suppress(HaError):
+        if text := host.read(file):
+            return TASK_FORMAT.load(text, file)
     return Task()
 
 
@@ -59,7 +59,7 @@ def write(config: Any, word: str, task: Task, host: Host) -> None:
     """Nothing is written where the data is not, as on the passive side of DRBD. A full disk must not prevent a backup."""
     try:
         if os.path.isdir(config.directory):
-            host.replace(_file(config, word), json.dumps(task._asdict()), 0o600)
+            host.replace(_file(config, word), TASK_FORMAT.dump(task), 0o600)
     except ApplyError as error:
         LOG.warning("the status will not know of this %s: %s", word, error)
 

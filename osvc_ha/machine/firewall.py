@@ -5,7 +5,6 @@ Listening only on the node's address would not do, because that address may be p
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_network
@@ -18,6 +17,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import chains
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.records import DamagedRecord, Format
 
 # A boot ends the rules, and these records with them.
 RECORDS = Path("/run/osvc_ha/firewall")
@@ -48,6 +48,10 @@ class Record(NamedTuple):
     def service(self) -> str:
         """The path of its service."""
         return self.path.partition(OF_SYSTEM)[0]
+
+
+# The node process of the previous release runs until the install, and would replace a record with a number.
+RECORD_FORMAT = Format(Record, 1, in_status=True, omits_number=True)
 
 
 def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "") -> None:
@@ -126,8 +130,8 @@ def _read_records(folder: Path, host: Host) -> List[Record]:
 
 
 def _read_record(file: Path, host: Host) -> Optional[Record]:
-    with suppress(ValueError, TypeError):
-        return Record(**json.loads(host.read(file) or ""))
+    with suppress(DamagedRecord):
+        return RECORD_FORMAT.load(host.read(file) or "", file)
     return None
 
 
@@ -146,7 +150,7 @@ def _enforce_records(records: Sequence[Record], host: Host) -> None:
 
 
 def _save_record(record: Record, file: Path, host: Host) -> None:
-    text = json.dumps(record._asdict())
+    text = RECORD_FORMAT.dump(record)
     if host.read(file, lossy=True) != text:
         host.replace(file, text)
 

@@ -11,10 +11,13 @@ from typing import Dict, Tuple
 from osvc_ha.cluster.types import Object, settings_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.records import DamagedRecord, Format, parse_document
 from osvc_ha.planner.tuning import Tried, Tuning
 from osvc_ha.planner.types import Step
 
 FILE = "osvc_ha-settings.json"
+# The node process of the previous release runs until the install, and would forget a setting with a number.
+TRIED_FORMAT = Format(Tried, 1, in_status=True, omits_number=True)
 
 
 class Tuner:
@@ -67,10 +70,11 @@ class Tuner:
         self._remember(tried)
 
     def _tried(self) -> Dict[str, Tried]:
+        text = self._host.read(self._file, lossy=True) or "{}"
         try:
-            return {key: Tried(**entry) for key, entry in json.loads(self._host.read(self._file, lossy=True) or "{}").items()}
-        except (ValueError, TypeError, AttributeError):
+            return TRIED_FORMAT.convert_named(parse_document(text, self._file), self._file)
+        except DamagedRecord:
             return {}
 
     def _remember(self, tried: Mapping[str, Tried]) -> None:
-        self._host.replace(self._file, json.dumps({key: other._asdict() for key, other in tried.items()}, indent=1), 0o600)
+        self._host.replace(self._file, json.dumps({key: TRIED_FORMAT.describe(other) for key, other in tried.items()}, indent=1), 0o600)

@@ -1,16 +1,17 @@
 """The result of a follower's last check, in a file for its resource, ``osvc-ha status`` and ``osvc-ha doctor``. Pure.
 
-{"pid": 4711, "looked_at": 1790000000.0, "problem": "",
+{"format": 1, "pid": 4711, "looked_at": 1790000000.0, "problem": "",
  "systems": {"haproxy": {"status": "up", "lines": [...], "facts": [["name", "value"]]}}}
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple, Optional, Tuple
 
+from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.reconcile import Health
+from osvc_ha.planner.records import Format
 from osvc_ha.planner.types import Status
 
 
@@ -29,28 +30,32 @@ def troubles(seen: Seen) -> Tuple[str, ...]:
     return (*problem, *(f"{name}: {line}" for name, health in sorted(seen.systems.items()) for line in health.lines))
 
 
+class _Stored(NamedTuple):
+    """A check in its file."""
+
+    pid: int = 0
+    looked_at: float = 0.0
+    problem: str = ""
+    systems: Mapping[str, Mapping[str, Any]] = {}
+
+
+SEEN_FORMAT = Format(_Stored, 1, in_status=True)
+
+
 def render_seen(seen: Seen) -> str:
     """Return the file."""
-    systems = {
-        name: {"status": health.status.value, "lines": list(health.lines), "facts": [list(fact) for fact in health.facts]}
-        for name, health in seen.systems.items()
-    }
-    document = {"pid": seen.pid, "looked_at": seen.looked_at, "problem": seen.problem, "systems": systems}
-    return json.dumps(document, indent=1, sort_keys=True) + "\n"
+    systems = {name: {"status": health.status.value, "lines": health.lines, "facts": health.facts} for name, health in seen.systems.items()}
+    return SEEN_FORMAT.dump(_Stored(seen.pid, seen.looked_at, seen.problem, systems)) + "\n"
 
 
 def parse_seen(text: Optional[str]) -> Seen:
     """Parse the file. A missing, damaged or unknown one counts as no check; the next check replaces it."""
     try:
-        found = json.loads(text or "{}")
-        return Seen(
-            pid=int(found.get("pid", 0)),
-            looked_at=float(found.get("looked_at", 0.0)),
-            problem=str(found.get("problem", "")),
-            systems={str(name): _health(reported) for name, reported in found.get("systems", {}).items()},
-        )
-    except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):
+        stored = SEEN_FORMAT.load(text or "{}", "the follower's last check")
+        systems = {name: _health(reported) for name, reported in stored.systems.items()}
+    except (ObserveError, ValueError, TypeError, AttributeError, KeyError):
         return Seen()
+    return Seen(stored.pid, stored.looked_at, stored.problem, systems)
 
 
 def _health(reported: Mapping[str, Any]) -> Health:

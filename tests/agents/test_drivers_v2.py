@@ -87,9 +87,9 @@ def test_what_was_started_is_stopped_again_when_a_later_one_fails(services: Serv
     assert services.om("rollback", "start --local").code == 1
     assert status_of(services, "rollback")["app#1"] == "down"
     assert services.om("rollback", "start --local --rid app#1").code == 0
-    before = services.sh("cat /run/osvc_ha/rollback/watch.json | grep pid")
+    before = services.sh("grep -o '^{.pid.: [0-9]*' /run/osvc_ha/rollback/watch.json")
     assert services.om("rollback", "start --local").code == 1
-    assert services.sh("cat /run/osvc_ha/rollback/watch.json | grep pid") == before
+    assert services.sh("grep -o '^{.pid.: [0-9]*' /run/osvc_ha/rollback/watch.json") == before
     assert status_of(services, "rollback")["app#1"] == "up"
 
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import importlib
 import pkgutil
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Callable, ClassVar, FrozenSet, List, NamedTuple, Optional, Tuple
+from typing import Callable, FrozenSet, List, NamedTuple, Optional, Tuple
 
 from osvc_ha import __version__
 from osvc_ha.admin.install import migrations
@@ -17,7 +16,7 @@ from osvc_ha.agents.feed import Feed
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
-from osvc_ha.planner.records import dump_record, load_record
+from osvc_ha.planner.records import Format
 from osvc_ha.planner.types import Plan, Step
 
 DONE_FILE = Path("/var/lib/osvc_ha/migrations.json")
@@ -25,12 +24,13 @@ DONE_FILE = Path("/var/lib/osvc_ha/migrations.json")
 SETTLE_SECONDS = 20.0
 
 
-@dataclass(frozen=True)
-class Done:
+class Done(NamedTuple):
     """The numbers of the migrations that this node has had."""
 
-    FORMAT: ClassVar[int] = 1
     numbers: Tuple[int, ...]
+
+
+DONE_FORMAT = Format(Done, 1)
 
 
 class Migration(NamedTuple):
@@ -121,13 +121,13 @@ def _run_migration(migration: Migration, is_dry: bool, host: Host) -> List[Step]
         left = ", ".join(change.on for change in migration.list_changes(host))
         raise ApplyError(f"{left}: still has its earlier form; look for what changes it back")
     done = Done(tuple(sorted({*_read_done(host), migration.number})))
-    host.replace(DONE_FILE, dump_record(done), 0o644)
+    host.replace(DONE_FILE, DONE_FORMAT.dump(done), 0o644)
     return steps
 
 
 def _read_done(host: Host) -> FrozenSet[int]:
     text = host.read(DONE_FILE)
-    return frozenset() if text is None else frozenset(load_record(Done, text, DONE_FILE).numbers)
+    return frozenset() if text is None else frozenset(DONE_FORMAT.load(text, DONE_FILE).numbers)
 
 
 def _read_cluster(host: Host) -> Optional[Cluster]:

@@ -5,7 +5,6 @@ Each job is a file below /run. So a new node process goes on with all jobs, and 
 
 from __future__ import annotations
 
-import json
 import socket
 from collections.abc import Mapping
 from contextlib import closing
@@ -17,6 +16,7 @@ from osvc_ha.agents.jobs import calls
 from osvc_ha.agents.jobs.process import DIRECTORY, end_node_process, ensure_node_process, find_node_process
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.records import DamagedRecord, Format, OtherFormat
 
 JOBS = DIRECTORY / "jobs"
 # The command that has the node process compare one job with its file. Every version knows it.
@@ -36,6 +36,9 @@ class Job(NamedTuple):
     given_at: float = 0.0
 
 
+JOB_FORMAT = Format(Job, 1, in_status=True)
+
+
 def name_job(system: str, directory: Path) -> str:
     """Return the name of the job that has this directory to itself."""
     return f"{system}@{quote(str(directory), safe='')}"
@@ -47,11 +50,10 @@ def list_jobs(host: Host) -> Tuple[str, ...]:
 
 
 def read_job(name: str, host: Host) -> Optional[Job]:
-    """Return a job; None if there is none, or its file is damaged."""
+    """Return a job; None if there is none, or this version cannot read its file."""
     try:
-        fields = json.loads(host.read(JOBS / name, lossy=True) or "null")
-        return Job(**{key: value for key, value in fields.items() if key in Job._fields})
-    except (ValueError, TypeError, AttributeError):
+        return JOB_FORMAT.load(host.read(JOBS / name, lossy=True) or "", JOBS / name)
+    except (DamagedRecord, OtherFormat):
         return None
 
 
@@ -59,7 +61,7 @@ def write_job(name: str, job: Job, host: Host) -> None:
     """Write a job's file. Its variables may be secrets."""
     host.make_directory(DIRECTORY.parent, 0o755)
     host.make_directory(DIRECTORY, 0o700)
-    host.replace(JOBS / name, json.dumps(job._replace(given_at=host.monotonic())._asdict()), 0o600, 0o700)
+    host.replace(JOBS / name, JOB_FORMAT.dump(job._replace(given_at=host.monotonic())), 0o600, 0o700)
 
 
 def begin_job(name: str, job: Job, host: Host) -> int:

@@ -7,10 +7,9 @@ listeners of all of them.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any, NamedTuple, Tuple
 from urllib.parse import quote
 
 from osvc_ha.cluster.addresses import is_loopback, remembering
@@ -20,11 +19,23 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.records import DamagedRecord, Format
 
 LOG = LazyLog("osvc_ha.sources.last_labels")
 DIRECTORY = Path("/var/lib/osvc_ha/clusters")
 
 Containers = Tuple[Mapping[str, Any], ...]
+
+
+class Recalled(NamedTuple):
+    """Holds what a file has, by name. Each kind has a file of its own."""
+
+    labels: Mapping[str, Mapping[str, str]] = {}
+    containers: Mapping[str, Mapping[str, Any]] = {}
+    nodes: Mapping[str, Mapping[str, str]] = {}
+
+
+RECALLED_FORMAT = Format(Recalled, 1, in_status=True)
 
 
 def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Cluster:
@@ -33,11 +44,11 @@ def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Clust
     A file that is broken or cannot be written is no error: the labels of living nodes are still correct.
     """
     file = _file(cluster, directory, "")
-    before = _read(file, "labels", host)
+    before = _read(file, host).labels
     found = remembering(cluster, before)
     now = {name: dict(node.labels) for name, node in found.nodes.items() if node.labels}
     if now != before:
-        _write(file, {"labels": now}, host)
+        _write(file, Recalled(labels=now), host)
     return found
 
 
@@ -47,13 +58,13 @@ def containers_recalled(cluster: Cluster, containers: Containers, sure: bool, ho
     Only containers with osvc_ha labels are stored, with the fields that a snapshot may contain.
     """
     file = _file(cluster, directory, ".containers")
-    before = _read(file, "containers", host)
+    before = _read(file, host).containers
     if not sure:
         listed = {str(entry.get("Id")) for entry in containers}
         return (*containers, *(entry for key, entry in sorted(before.items()) if key not in listed))
     now = {str(entry.get("Id")): container_out(entry) for entry in containers if any(map(is_ours, entry.get("Labels") or ()))}
     if now != before:
-        _write(file, {"containers": now}, host)
+        _write(file, Recalled(containers=now), host)
     return containers
 
 
@@ -66,11 +77,11 @@ def addresses_recalled(
     one until Tailscale is up.
     """
     file = _file(cluster, directory, ".addresses")
-    before = {name: str(reported.get("address")) for name, reported in _read(file, "nodes", host).items()}
+    before = {name: str(reported.get("address")) for name, reported in _read(file, host).nodes.items()}
     known = {name: address for name, address in before.items() if name in names}
     known.update({name: address for name, address in found.items() if is_loopback(known.get(name, address)) or not is_loopback(address)})
     if known != before:
-        _write(file, {"nodes": {name: {"address": address} for name, address in known.items()}}, host)
+        _write(file, Recalled(nodes={name: {"address": address} for name, address in known.items()}), host)
     return known
 
 
@@ -78,18 +89,19 @@ def _file(cluster: Cluster, directory: Path, what: str) -> Path:
     return directory / f"{quote(cluster.id or cluster.name, safe='')}{what}.json"
 
 
-def _write(file: Path, document: Mapping[str, Any], host: Host) -> None:
+def _write(file: Path, record: Recalled, host: Host) -> None:
     try:
-        host.replace(file, json.dumps(document, indent=1, sort_keys=True))
+        host.replace(file, RECALLED_FORMAT.dump(record))
     except ApplyError as error:
         LOG.debug("%s", error)
 
 
-def _read(file: Path, what: str, host: Host) -> Mapping[str, Mapping[str, Any]]:
-    """Return the stored values under ``what``, by name."""
+def _read(file: Path, host: Host) -> Recalled:
     try:
-        found = json.loads(host.read(file) or "{}")
-        return {str(name): dict(reported) for name, reported in found[what].items()} if found else {}
-    except (ObserveError, ValueError, TypeError, KeyError, AttributeError) as error:
-        LOG.warning("%s: ignored, because it is damaged: %s", file, error)
-        return {}
+        found = RECALLED_FORMAT.load(host.read(file) or "{}", file)
+        if not all(isinstance(entry, dict) for entries in found for entry in entries.values()):
+            raise DamagedRecord(file, "an entry is no JSON object")
+    except ObserveError as error:
+        LOG.warning("ignored: %s", error)
+        return Recalled()
+    return found

@@ -6,13 +6,13 @@ sends what the shared ledger still lacks at its turn. So the next one steps in f
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.node.alerts.findings import LOST, Ending, Finding, read_kind
+from osvc_ha.planner.records import DamagedRecord, Format
 
 # Longer than the deadline of a message, and the ledger's way to the other nodes.
 TURN_SECONDS = 45.0
@@ -61,18 +61,19 @@ class Turn(NamedTuple):
     length: int = 1
 
 
+LEDGER_FORMAT = Format(Ledger, 1)
+
+
 def format_ledger(ledger: Ledger) -> str:
     """Return a ledger as JSON."""
-    return json.dumps(ledger._asdict(), sort_keys=True)
+    return LEDGER_FORMAT.dump(ledger)
 
 
 def parse_ledger(text: str) -> Ledger:
     """Return the ledger in a text. A damaged one counts as empty: a repeated message is better than none."""
     try:
-        found = json.loads(text)
-        unsent = {mark: tuple(Event(str(a), bool(b), float(c)) for a, b, c in events) for mark, events in found["unsent"].items()}
-        return Ledger(int(found["serial"]), str(found["sender"]), {key: str(node) for key, node in found["told"].items()}, unsent)
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return LEDGER_FORMAT.load(text, "the ledger of the alerts")
+    except DamagedRecord:
         return Ledger()
 
 

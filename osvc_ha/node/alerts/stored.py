@@ -6,7 +6,6 @@ The newest copy of a sec object replaces all others. So the ledger has an object
 from __future__ import annotations
 
 import hashlib
-import json
 import math
 from collections.abc import Mapping
 from pathlib import Path
@@ -20,6 +19,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.records import DamagedRecord, Format
 
 SETTINGS = "osvc-ha/sec/alerts"
 LEDGER = "osvc-ha/sec/alerts-told"
@@ -41,17 +41,19 @@ class Settings(NamedTuple):
         return {hashlib.sha256(url.encode()).hexdigest()[:8]: url for url in self.urls}
 
 
+SETTINGS_FORMAT = Format(Settings, 1)
+
+
 def format_settings(settings: Settings) -> str:
     """Return the settings as JSON."""
-    return json.dumps(settings._asdict())
+    return SETTINGS_FORMAT.dump(settings)
 
 
 def parse_settings(text: str) -> Settings:
     """Return the settings in a text, and hide their URLs in all output. ConfigError for a damaged one."""
     try:
-        found = json.loads(text) if text else Settings()._asdict()
-        settings = Settings(tuple(map(str, found["urls"])), str(found["ping"]))
-    except (ValueError, TypeError, KeyError, RecursionError):
+        settings = SETTINGS_FORMAT.load(text, SETTINGS) if text else Settings()
+    except DamagedRecord:
         raise ConfigError(f"{SETTINGS}: its key {KEY} is damaged; run `osvc-ha alerts --off --yes`, and set the URLs again") from None
     note(*settings.urls, settings.ping)
     return settings

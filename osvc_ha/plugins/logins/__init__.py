@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import json
 from collections.abc import Callable
 from typing import Optional, Protocol, cast
 
@@ -16,9 +15,11 @@ from osvc_ha.machine.connect import reach
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.records import DamagedRecord, Format
 
 # The key of a binding's sec object that has its Login.
 RECORD = "osvc_ha"
+LOGIN_FORMAT = Format(Login, 1, in_status=True)
 AGAIN_SECONDS = 0.5
 ANSWER_SECONDS = 3.0
 
@@ -65,10 +66,8 @@ def read_login(binding: Binding, host: Host) -> Optional[Login]:
 def read_record(sec: str, host: Host) -> Optional[Login]:
     """Return the login in a sec object, whichever binding it is of; None without a readable one."""
     try:
-        known = json.loads(service_login.Sec(sec, host).read_plain(RECORD))
-        known["stores"] = tuple(known.get("stores", ()))
-        login = Login(**{name: known[name] for name in Login.__dataclass_fields__})
-    except (ValueError, TypeError, KeyError, AttributeError):
+        login = LOGIN_FORMAT.load(service_login.Sec(sec, host).read_plain(RECORD), sec)
+    except DamagedRecord:
         return None
     note(login.password)
     return login

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Tuple
 
 from osvc_ha.agents import service_login
@@ -20,7 +19,16 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.types import Step
-from osvc_ha.plugins.logins import AGAIN_SECONDS, RECORD, load_dialect, read_admin_password, read_login, read_record, repeat_action
+from osvc_ha.plugins.logins import (
+    AGAIN_SECONDS,
+    LOGIN_FORMAT,
+    RECORD,
+    load_dialect,
+    read_admin_password,
+    read_login,
+    read_record,
+    repeat_action,
+)
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Bound, Desired, Leftover
 
@@ -94,7 +102,7 @@ def _revoke_everywhere(left: Leftover, host: Host) -> None:
             failures[store.path] = error
     login = read_login(left.binding, host)
     if login:
-        sec.put(RECORD, json.dumps(asdict(_record_revocation(login, left, tuple(failures)))))
+        sec.put(RECORD, LOGIN_FORMAT.dump(_record_revocation(login, left, tuple(failures))))
     for path, failure in failures.items():
         raise ApplyError(f"{path}: {failure}")
 

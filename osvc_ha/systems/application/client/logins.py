@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Dict, Tuple
 
 from osvc_ha.agents import service_login
@@ -16,6 +15,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.plugins.logins import (
     AGAIN_SECONDS,
+    LOGIN_FORMAT,
     RECORD,
     find_silence,
     load_dialect,
@@ -85,7 +85,7 @@ def retire(access: Access, generation: int, config: Config, host: Host) -> None:
 def publish(access: Access, login: Login, config: Config, host: Host) -> None:
     """Write the keys of the sec object, the login first."""
     sec = service_login.Sec(access.binding.sec, host)
-    keys = {RECORD: json.dumps(asdict(login)), **rendering.published(access, login, config)}
+    keys = {RECORD: LOGIN_FORMAT.dump(login), **rendering.published(access, login, config)}
     # The newest copy of the object replaces all others, so a key that the agent shows from a peer's copy is written too.
     unwritten = set(filter(keys.get, keys))
 

@@ -6,13 +6,13 @@ It is stored in the runtime directory, so that a check by a new process costs on
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from typing import Any, List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.records import Format
 from osvc_ha.systems.dns.config import Config
 
 from .cloudflare_calls import Calls
@@ -45,6 +45,9 @@ class Zone:
     balanced: bool = False
     status: str = ACTIVE
     asked: float = 0.0
+
+
+ZONE_FORMAT = Format(Zone, 1, in_status=True)
 
 
 class ZoneMemory:
@@ -127,9 +130,8 @@ class ZoneMemory:
 
     def _kept(self) -> Optional[Zone]:
         try:
-            kept = json.loads(self.host.read(self.path) or "")
-            zone = Zone(**{**kept, "ours": tuple(kept["ours"])})
-        except (ValueError, TypeError, KeyError, ObserveError):
+            zone = ZONE_FORMAT.load(self.host.read(self.path) or "", self.path)
+        except ObserveError:
             return None
         return zone if (zone.name, zone.api_url) == (self.config.zone, self.config.api_url) else None
 
@@ -139,4 +141,4 @@ class ZoneMemory:
         self._zone = zone
         # Reading works also when nothing can be stored.
         with contextlib.suppress(ApplyError):
-            self.host.replace(self.path, json.dumps(asdict(zone)) + "\n")
+            self.host.replace(self.path, ZONE_FORMAT.dump(zone) + "\n")

@@ -6,20 +6,21 @@ folder next repeats an unfinished journal. So a power cut leaves the copy before
 
 from __future__ import annotations
 
-import json
 import os
 import stat
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.conventions import OPEN_FOLDER, SNAPSHOT_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.records import DamagedRecord, Format
 from osvc_ha.systems.folder.config import ORDERS, Config
-from osvc_ha.systems.folder.state import Copy, Record, record_from
+from osvc_ha.systems.folder.state import Copy, Record, Term, record_from
 
 SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
@@ -30,6 +31,28 @@ CLOSED = 0o710
 def name_aside() -> str:
     """Return a new name for what is set aside."""
     return f"{time.strftime('%Y-%m-%dT%H%M%SZ', time.gmtime())}.{os.urandom(2).hex()}"
+
+
+class Saved(NamedTuple):
+    """The part of a Record that is in its file. copy, promised: as ``record_from`` takes them."""
+
+    copy: Any = None
+    promised: Any = Term()
+    filled: bool = False
+
+
+class Journal(NamedTuple):
+    """A commit that has begun. record: the new one. staged: a folder in ``incoming``. aside: a folder for what it replaces, or ""."""
+
+    record: Mapping[str, Any]
+    moment: float
+    staged: str
+    removed: Sequence[str]
+    aside: str
+
+
+SAVED_FORMAT = Format(Saved, 1, in_status=True)
+JOURNAL_FORMAT = Format(Journal, 1)
 
 
 class Disk:
@@ -48,8 +71,8 @@ class Disk:
         if (text := self._host.read(self._record)) is None:
             return found
         try:
-            kept = record_from(json.loads(text))
-        except (ValueError, TypeError, LookupError, AttributeError) as error:
+            kept = record_from(SAVED_FORMAT.load(text, self._record)._asdict())
+        except (DamagedRecord, TypeError, LookupError) as error:
             raise ObserveError(f"{self._record}: is damaged; remove it, and this node gets a new copy") from error
         # A clock that was set back makes a copy older, not younger.
         age = abs(time.time() - self._read_confirmation())
@@ -103,7 +126,7 @@ class Disk:
     def write(self, record: Record) -> None:
         """Save a record. The file's time holds the age, so an idle folder costs no write."""
         draft = self._record.with_suffix(".new")
-        self._host.replace(draft, json.dumps({"copy": record.copy, "promised": record.promised, "filled": self._is_filled()}), 0o600)
+        self._host.replace(draft, SAVED_FORMAT.dump(Saved(record.copy, record.promised, self._is_filled())), 0o600)
         os.utime(draft, (time.time() - record.age,) * 2)
         self._host.move(draft, self._record)
 
@@ -120,8 +143,8 @@ class Disk:
         self._flush()
         aside = "" if copy.contains(before.copy) else name_aside()
         record = Record(copy, before.promised)._asdict()
-        journal = {"record": record, "moment": moment, "staged": staged.name, "removed": removed, "aside": aside}
-        self._host.replace(self._journal, json.dumps(journal), 0o600)
+        journal = Journal(record, moment, staged.name, removed, aside)
+        self._host.replace(self._journal, JOURNAL_FORMAT.dump(journal), 0o600)
         self._replay()
 
     def _replay(self) -> None:
@@ -129,13 +152,13 @@ class Disk:
             return
         from .merging import Merge
 
-        journal = json.loads(self._journal.read_bytes())
-        aside = self._aside / journal["aside"] if journal["aside"] else None
+        journal = JOURNAL_FORMAT.load(self._journal.read_text(), self._journal)
+        aside = self._aside / journal.aside if journal.aside else None
         merge = Merge(self.config.data, self.incoming, aside)
-        merge.discard_entries(journal["removed"])
-        merge.take_entries(self.incoming / journal["staged"])
+        merge.discard_entries(journal.removed)
+        merge.take_entries(self.incoming / journal.staged)
         self._flush()
-        self.write(record_from(journal["record"])._replace(age=time.time() - journal["moment"]))
+        self.write(record_from(journal.record)._replace(age=time.time() - journal.moment))
         self._host.remove(self._journal)
         self.remove_tree(self.incoming)
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from contextlib import suppress
-from typing import List, Optional, Tuple
+from pathlib import Path
+from typing import List, NamedTuple, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.records import Format
 from osvc_ha.systems.folder.config import Config
 from osvc_ha.systems.folder.state import Record, Standby
 
@@ -17,14 +18,31 @@ WINDOW_SECONDS = 60.0
 LONGEST_PAUSE = 15.0
 
 
+class Sent(NamedTuple):
+    """A report in its file. current: by time.monotonic, when the standby last had every write. worst: its longest lag within a minute."""
+
+    current: Optional[float] = None
+    worst: float = 0.0
+    error: str = ""
+    failures: int = 0
+    aside: Tuple[str, ...] = ()
+    warnings: Tuple[str, ...] = ()
+
+
+SENT_FORMAT = Format(Sent, 1, in_status=True)
+
+
+def _read_sent(file: Path, host: Host) -> Sent:
+    return SENT_FORMAT.load(host.read(file) or "{}", file)
+
+
 def read_report(config: Config, node: str, host: Host) -> Standby:
     """Read a sender's report."""
-    if not (text := host.read(config.report(node))):
-        return Standby()
-    report = json.loads(text)
-    age = report["current"] and host.monotonic() - report["current"]
-    behind = report["current"] and max(report["worst"], age)
-    return Standby(behind, report["error"], tuple(report["aside"]), tuple(report.get("warnings", ())), age)
+    sent = _read_sent(config.report(node), host)
+    if sent.current is None:
+        return Standby(None, sent.error, sent.aside, sent.warnings)
+    age = host.monotonic() - sent.current
+    return Standby(max(sent.worst, age), sent.error, sent.aside, sent.warnings, age)
 
 
 class Report:
@@ -38,7 +56,7 @@ class Report:
         self.theirs = Record()
         self.failures = 0
         self._error = ""
-        self._current: Optional[float] = json.loads(host.read(self._file) or "{}").get("current")
+        self._current: Optional[float] = _read_sent(self._file, host).current
         self._lags: List[Tuple[float, float]] = []
         self._write("")
 
@@ -63,6 +81,6 @@ class Report:
             LOG.warning("%s on %s: %s", self._path, self._node, error or "its copy is current again")
         self._error = error
         worst = max((lag for _, lag in self._lags), default=0.0)
-        report = {"current": self._current, "worst": worst, "error": error, "failures": self.failures}
+        report = Sent(self._current, worst, error, self.failures, self.theirs.aside, tuple(self.theirs.warnings))
         with suppress(HaError):
-            self._host.replace(self._file, json.dumps({**report, "aside": self.theirs.aside, "warnings": self.theirs.warnings}))
+            self._host.replace(self._file, SENT_FORMAT.dump(report))

@@ -6,16 +6,16 @@ data. The channel has the server's history and offset too, so that it counts onl
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, Optional
+from typing import Dict, NamedTuple, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
+from osvc_ha.planner.records import DamagedRecord, Format, OtherFormat
 from osvc_ha.planner.types import Step
 from osvc_ha.plugins.sentinel.connections import Answer, Peer, Silence, links
 from osvc_ha.systems.redis.config import Config
@@ -31,21 +31,31 @@ NOTE = "written.json"
 NOTE_BYTES = 65536
 
 
+class Note(NamedTuple):
+    """What NOTE has. written: seconds since the epoch."""
+
+    sizes: Mapping[str, int]
+    written: float
+
+
+NOTE_FORMAT = Format(Note, 1, in_status=True)
+
+
 def note_age(folder: Path, host: Host) -> None:
     """Remember when the data was written. A start cuts off an incomplete last write, after which old data would look new."""
     files = list_data_files(folder, host)
     sizes = {name: found.st_size for name, found in files.items()}
-    host.replace(folder / NOTE, json.dumps({"sizes": sizes, "written": _find_age(folder, files)}), 0o600, 0o700)
+    host.replace(folder / NOTE, NOTE_FORMAT.dump(Note(sizes, _find_age(folder, files))), 0o600, 0o700)
 
 
 def _find_age(folder: Path, files: Mapping[str, os.stat_result]) -> float:
     """Return when these files were last written, in seconds since the epoch; 0 without any."""
     newest = max((found.st_mtime for found in files.values()), default=0.0)
     # A container can write the note.
-    with suppress(ValueError, LookupError, TypeError):
-        note = json.loads(untrusted.read_start(folder, NOTE, NOTE_BYTES))
-        if all(found.st_size <= note["sizes"][name] for name, found in files.items()):
-            return min(newest, float(note["written"]))
+    with suppress(DamagedRecord, OtherFormat, LookupError, TypeError):
+        note = NOTE_FORMAT.load(untrusted.read_start(folder, NOTE, NOTE_BYTES).decode(errors="replace"), NOTE)
+        if all(found.st_size <= note.sizes[name] for name, found in files.items()):
+            return min(newest, note.written)
     return newest
 
 

@@ -72,7 +72,7 @@ def test_a_broken_file_costs_the_memory_alone(tmp_path: Path, host: Host, caplog
     file.write_bytes(text.encode("utf-8", "surrogatepass"))
     with caplog.at_level(logging.WARNING):
         assert addresses(recalled(cluster(), host, tmp_path)) == ADDRESSES
-    assert bool(text in ("", "[]")) or "it is damaged" in caplog.text
+    assert text in ("", '{"label": {}}') or f"ignored: {file}" in caplog.text
     assert json.loads(file.read_text())["labels"]["n2"] == {"osvc_ha_address": "10.0.0.2"}
 
 
