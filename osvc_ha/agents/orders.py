@@ -27,8 +27,9 @@ from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import identity_of
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.host import Completed, Host
+from osvc_ha.machine.node_files import hash_file
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.peers import Peer, Unreached
+from osvc_ha.machine.peers import OtherRelease, Peer, Unreached
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 
@@ -371,7 +372,13 @@ class Orders:
                 # A node outside of the scope has the file only from a change there until the others have fetched it.
                 if not file.exists():
                     asked.discard(self.local)
-            sums = of_each(lambda node: self.attempt(["sha256sum", str(file)], node).out, asked.intersection(cluster.alive()))
+            try:
+                sums = of_each(lambda node: self.reach(node).ask(hash_file, file), asked.intersection(cluster.alive()))
+            except OtherRelease:
+                raise
+            except Unreached:
+                # The node may have just died, and is then no longer asked.
+                return False
             return len(set(sums.values())) <= 1
 
         if not self.host.wait(is_copied, self.seconds, 2 * EVERY):

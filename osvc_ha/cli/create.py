@@ -10,13 +10,13 @@ import click
 
 from osvc_ha.admin.doctor import examine
 from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.doctor.used import used_here
 from osvc_ha.admin.install.places import find_places
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
 from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
 from osvc_ha.cluster.agent_words import Words, list_provision_words, spell_words
 from osvc_ha.cluster.images import ID

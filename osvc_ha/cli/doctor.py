@@ -3,33 +3,26 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
 import click
 
-from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor import examine, exit_code
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.admin.doctor.fixing import Findings, Fix, fixes_in, make
 from osvc_ha.admin.doctor.gather import gather
-from osvc_ha.admin.doctor.used import Used, used_here
-from osvc_ha.admin.install.places import find_places
+from osvc_ha.admin.doctor.planned import plan_resources
 from osvc_ha.agents.feed import local_name
-from osvc_ha.agents.om import sections_in
-from osvc_ha.cluster.types import Cluster, Node, Object, Sections
 from osvc_ha.host import Host
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.peers import Peer, Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.plugins.findings import Finding, Verdict
 from osvc_ha.plugins.terminal import listing, options, shape
-from osvc_ha.plugins.terminal.service import evaluate_snapshot
 
 if TYPE_CHECKING:
     from rich.console import Console
-
-# osvc-ha doctor --fix: this node's changes, and then the same command with --here on each other node.
 
 Row = Dict[str, Any]
 NODE_SECONDS = 600.0
@@ -37,9 +30,9 @@ TRIES = 2
 EFFECT_SECONDS = 15.0
 
 
-def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host, only: Collection[str] = ()) -> int:
-    """Returns the exit code."""
-    rows = fix_all(read, yes, here, only, host)
+def fix(read: Callable[[], Facts], yes: bool, form: str, host: Host) -> int:
+    """Show or make the changes of all nodes, and return the exit code."""
+    rows = fix_all(read, yes, False, (), host)
     shape.show(form, {"fixes": rows, "done": yes}, list(_lines(rows, yes)))
     if not yes:
         return NotConverged.exit_code if rows else 0
@@ -104,17 +97,22 @@ def _await_effects(fixes: List[Fix], read: Callable[[], Facts], host: Host) -> D
 
 def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Row]:
     click.echo(f"asking {node}", err=True)
-    words = ("doctor", "--fix", "--here", "--format=json", *(["--yes"] if yes else []), *(f"--only={check}" for check in only))
     try:
-        done = host.run([*ssh_to(node), PROGRAM, *words], NODE_SECONDS)
-        document = options.find_document(done.out)
+        return Peer(node, False, host, NODE_SECONDS).ask(fix_node, yes, list(only))
     except HaError as error:
-        return [_unreached(node, str(error))]
-    if document is None:
-        then = "run this command there too" if yes else "with --yes it gets the same kind of changes, once ssh works"
-        return [_unreached(node, f"{done.words.splitlines()[-1].strip(' .')}; {then}")]
-    rows: List[Row] = document.get("fixes", [_unreached(node, str(document.get("error", {}).get("message")))])
-    return rows
+        why = str(error).removeprefix(f"{node}: ")
+        if type(error) is Unreached:
+            # Its remedy would be this very command.
+            then = "run this command there too" if yes else "with --yes it gets the same kind of changes, once ssh works"
+            why = f"{why.rpartition('; ')[0] or why}; {then}"
+        return [_unreached(node, why)]
+
+
+@answerable
+def fix_node(host: Host, yes: bool, only: List[str]) -> List[Row]:
+    """Return the fixes that concern only this node, and make them with ``yes``."""
+    keywords = options.read_keywords(None, host)
+    return fix_all(lambda: gather(host, keywords), yes, True, only, host)
 
 
 def _unreached(node: str, why: str) -> Row:
@@ -141,8 +139,6 @@ def _lines(rows: List[Row], yes: bool) -> Iterator[str]:
 @click.option("--template", "templates", multiple=True, metavar="NAME", help="Check only that this node has what the template needs.")
 @click.option("--fix", "fixes", is_flag=True, help="Show the changes that it can make by itself, on all nodes.")
 @shape.confirmed
-@click.option("--here", is_flag=True, hidden=True)
-@click.option("--only", multiple=True, hidden=True)
 @shape.output
 @click.pass_context
 def command(
@@ -151,8 +147,6 @@ def command(
     templates: Tuple[str, ...],
     fixes: bool,
     yes: bool,
-    here: bool,
-    only: Tuple[str, ...],
     form: str,
 ) -> None:
     """Examine this node, and the cluster as its agent sees it: one line for each check, and the fix for what is wrong.
@@ -173,38 +167,14 @@ def command(
     host = Host()
     given = options.read_keywords(settings, host)
     if fixes:
-        ctx.exit(fix(lambda: gather(host, given), yes, here, form, host, only))
-    findings = examine(gather(host, given, _planned(templates, host) if templates else None), programs_only=bool(templates))
+        ctx.exit(fix(lambda: gather(host, given), yes, form, host))
+    findings = examine(gather(host, given, plan_resources(templates, host) if templates else None), programs_only=bool(templates))
     code = exit_code(findings)
     if form == "json":
         shape.show(form, _document(findings, code), [])
     else:
         listing.print_page(lambda console: _fill(console, findings))
     ctx.exit(code)
-
-
-def template_of(name: str, host: Host, agent: str = "3") -> Sections:
-    """Read an installed template, or a file. Both agents' templates have the same resources."""
-    folder = find_places().share / "service_templates" / agent
-    text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")
-    if text is None:
-        others = ", ".join(name[:-5] for name in host.names(folder)) or "none before `osvc-ha install`"
-        raise ConfigError(f"--template {name}: no such template; there are {others}")
-    return sections_in(text, name)
-
-
-def examine_planned(templates: Sequence[str], host: Host) -> Findings:
-    """Return the findings as they would be with services from these templates."""
-    return examine(gather(host, {}, _planned(templates, host)))
-
-
-def _planned(templates: Sequence[str], host: Host) -> Used:
-    """Return the resources that services from these templates would have here."""
-    local = local_name()
-    names = {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
-    objects = {path: Object(path, (local,), {}, config=template_of(name, host)) for path, name in names.items()}
-    cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
-    return used_here(cluster, evaluate_snapshot(cluster), {})
 
 
 def _document(findings: Tuple[Tuple[str, Finding], ...], code: int) -> dict[str, Any]:

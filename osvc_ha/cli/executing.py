@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 import sys
 from typing import List, Tuple
 
@@ -14,7 +13,7 @@ from osvc_ha.cluster.projects import is_project, select_services
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine import ssh
 from osvc_ha.planner.errors import ConfigError, ObserveError
 from osvc_ha.plugins.terminal import shape, targets
 from osvc_ha.project.containers import DOCKER, RUNNING, find_store_system, list_containers, list_rows
@@ -67,7 +66,7 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
         argv = [engine, "exec", "-it" if has_terminal else "-i", *as_user, chosen.container, *argv]
     if cluster.node(node).name != cluster.local:
         options = ["-qt"] if has_terminal else []
-        argv = [*ssh_to(node, *options), shlex.join(argv)]
+        argv = ssh.spell_command(node, argv, *options)
     os.execvp(argv[0], argv)  # noqa: S606
 
 

@@ -17,6 +17,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.checks.cluster import takeover
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.doctor.planned import examine_planned, template_of
 from osvc_ha.admin.operations import filling, folders
 from osvc_ha.admin.operations.creation import PATH, ingress_of
 from osvc_ha.admin.operations.file_copies import LONGEST
@@ -26,18 +27,13 @@ from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
-from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.routes import list_routes
-from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
-from osvc_ha.plugins.copies import load_copies
 from osvc_ha.plugins.findings import Finding
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.apply import adopting, edits, output, reading, recording, trial
@@ -251,32 +247,6 @@ def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders,
         orders.start(path)
 
 
-@command.command("try-senders", hidden=True)
-@click.option("--to", "nodes", multiple=True)
-@click.option("--snapshots", is_flag=True)
-@shape.output
-def try_senders(nodes: Tuple[str, ...], snapshots: bool, form: str) -> None:
-    """Send a scratch folder to each node. Only a trial calls this."""
-    method = SNAPSHOTS if snapshots else COPIES
-    shape.show(form, {"errors": of_each(lambda node: load_copies().try_sending(node, method, Host()), nodes)}, ())
-
-
-@command.command("try-tunnels", hidden=True)
-@click.argument("service")
-@shape.output
-def try_tunnels(service: str, form: str) -> None:
-    """Ask each other node through the tunnels of a network service. Only an import calls this."""
-    shape.show(form, {"unreached": find_unreached_nodes(service, options.Source(None, "", Host()).read())}, ())
-
-
-@command.command("find-holders", hidden=True)
-@click.argument("ports", nargs=-1, type=int)
-@shape.output
-def find_holders(ports: Tuple[int, ...], form: str) -> None:
-    """Say who listens on each port of this node. Only a trial calls this."""
-    shape.show(form, {"holders": {port: who_listens(port, Host()) for port in ports}}, ())
-
-
 def _refuse(obstacles: List[str]) -> None:
     if obstacles:
         error = UnsafePlan(f"nothing was moved: {'. '.join(obstacles)}")
@@ -376,7 +346,7 @@ def _explain_kept_timers(finding: Finding) -> List[str]:
 def _foresee_timers(host: Host) -> List[str]:
     """Return what the import would do to the agents' timers. They are no obstacle to the move."""
     try:
-        finding = dict(doctor.examine_planned(("app",), host))[TIMERS[0]]
+        finding = dict(examine_planned(("app",), host))[TIMERS[0]]
     except HaError as error:
         return [f"! the agents' timers were not checked: {error}"]
     if not finding.changes:

@@ -11,7 +11,7 @@ from typing import List
 import click
 
 from osvc_ha.admin.operations.file_copies import LONGEST
-from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
+from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing
@@ -19,6 +19,7 @@ from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cli.remove import describe_data
 from osvc_ha.cluster.projects import is_project, list_imported, list_members, read_namespace, select_services
 from osvc_ha.host import Host
+from osvc_ha.machine import node_files
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.plugins.terminal import shape
@@ -100,11 +101,12 @@ def _has_to_move(place: Place, record: Record, orders: Orders) -> bool:
 
 def _refuse_without_room(holders: Mapping[Place, str], root: Path, orders: Orders) -> None:
     def measure(place: Place) -> int:
-        folders = removal.list_data(orders.read().object(place.service)) if place.system else ["--dereference-args", place.current]
-        return sum(map(int, (row.split()[0] for row in orders.attempt(["du", "-sB1", *folders], holders[place], LONGEST).out.splitlines())))
+        # With a slash, a link to a folder is followed.
+        folders = list(removal.list_data(orders.read().object(place.service))) if place.system else [place.current, f"{place.current}/"]
+        return sum(orders.reach(holders[place], LONGEST).ask(node_files.measure_trees, folders).values())
 
     needed = int(ROOM * sum(of_each(measure, holders, 4).values()))
-    if needed > (free := read_free_bytes(str(root), orders.local, orders)):
+    if needed > (free := node_files.read_free_bytes(orders.host, str(root))):
         raise UnsafePlan(f"{orders.local} has {free >> 20} MB free for {root}, and the data needs {needed >> 20} MB; make room")
 
 

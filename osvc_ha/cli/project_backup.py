@@ -106,7 +106,7 @@ def _tell_of_password(project: str) -> str:
 
 def _set_up(project: str, settings: Settings, schedule: str, is_first: bool, orders: Orders, form: str) -> None:
     # Not at the top: a store's backup needs no doctor.
-    from osvc_ha.cli.doctor import template_of
+    from osvc_ha.admin.doctor.planned import template_of
 
     record = read_record(project, orders.host)
     if record.refusal:

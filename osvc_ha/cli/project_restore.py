@@ -12,10 +12,10 @@ from typing import Any, List, Optional
 import click
 import yaml
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.asking import ask_services
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing, page
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings, take_lock
 from osvc_ha.cli.projects import go_on_at, spell_size
 from osvc_ha.cluster.projects import list_members, list_projects

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import click
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.folders import way_of, without_folder
-from osvc_ha.admin.operations.obstacles import ask_node
 from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.admin.operations.unreplicating import abandon_snapshots, make_plain, refuse_without_room
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.host import Host
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.terminal import shape
@@ -44,11 +44,19 @@ def command(service: str, seconds: int, yes: bool, form: str) -> None:
         raise UnsafePlan(f"{found.path} has to run on one node, which then has the newest files; see `osvc-ha status {found.path}`")
     if (node := found.placed()[0]) != orders.local:
         orders.say(f"{found.path} runs on {node}, which goes on")
-        orders.seconds = LONGEST
-        lines = ask_node(node, ("unreplicate", found.path, f"--within={seconds}", *(["--yes"] if yes else [])), orders)["messages"]
+        lines = orders.reach(node, LONGEST).ask(unreplicate_here, found.path, seconds, yes)
     else:
         lines = _unreplicate(found.path, yes, orders)
     shape.show(form, {"messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])
+
+
+@answerable
+def unreplicate_here(host: Host, path: str, seconds: int, yes: bool) -> list[str]:
+    """Do the work for another node, and return its messages."""
+    orders = Orders(seconds, lambda line: None, host)
+    if orders.read().object(path).placed() != (orders.local,):
+        raise UnsafePlan(f"{path} has moved away meanwhile; repeat this command")
+    return _unreplicate(path, yes, orders)
 
 
 def _unreplicate(path: str, yes: bool, orders: Orders) -> list[str]:

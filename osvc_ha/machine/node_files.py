@@ -81,7 +81,7 @@ def has_entries(host: Host, paths: Sequence[Path]) -> bool:
 @answerable
 def has_files(host: Host, path: str) -> bool:
     """Is there anything but folders at or below this path?"""
-    return os.path.exists(path) and bool(_run_program(["find", path, "-not", "-type", "d", "-print", "-quit"], host))
+    return os.path.exists(path) and bool(run_program(["find", path, "-not", "-type", "d", "-print", "-quit"], host))
 
 
 @answerable
@@ -111,15 +111,21 @@ def touch_file(host: Host, file: Path) -> None:
 
 
 @answerable
+def flush_files(host: Host, paths: Sequence[Path]) -> None:
+    """Write these files and folders to the disk."""
+    run_program(["sync", "--", *map(str, paths)], host)
+
+
+@answerable
 def flush_file_system(host: Host, path: str) -> None:
     """Write all changes of the file system that has this path to its disk."""
-    _run_program(["sync", "--file-system", "--", path], host)
+    run_program(["sync", "--file-system", "--", path], host)
 
 
 @answerable
 def remove_trees(host: Host, paths: Sequence[str]) -> None:
     """Delete these files and folders, if they exist. What is mounted below them stays, and is an error."""
-    _run_program(["rm", "-rf", "--one-file-system", "--", *paths], host)
+    run_program(["rm", "-rf", "--one-file-system", "--", *paths], host)
 
 
 def _open_untrusted(path: str, flags: int) -> int:
@@ -127,7 +133,8 @@ def _open_untrusted(path: str, flags: int) -> int:
     return os.open(path, (flags & ~os.O_CREAT) | os.O_NOFOLLOW | os.O_NONBLOCK)
 
 
-def _run_program(argv: Sequence[str], host: Host) -> str:
+def run_program(argv: Sequence[str], host: Host) -> str:
+    """Return the output of a program that works on files, and has to succeed."""
     done = host.run(argv, LONGEST)
     if done.code:
         raise ApplyError(f"{shlex.join(argv)}: {done.words}")

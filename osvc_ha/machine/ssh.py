@@ -6,7 +6,7 @@ import os
 import pwd
 import shlex
 from collections.abc import Sequence
-from typing import List, Tuple
+from typing import List, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 
@@ -33,6 +33,17 @@ def ssh_to(node: str, *options: str) -> Tuple[str, ...]:
 def spell_command(node: str, argv: Sequence[str], *options: str) -> List[str]:
     """Return the command line that runs a program on another node. Each word arrives as it is."""
     return [*ssh_to(node, *options), shlex.join(argv)]
+
+
+def spell_remote_shell() -> str:
+    """Return the line for a program that adds the node and the command itself, as rsync does."""
+    return shlex.join(("ssh", *OPTIONS, *find_key_options()))
+
+
+def spell_sftp_command(server: str, port: Optional[str]) -> str:
+    """Return the line that connects its standard streams to a server's SFTP."""
+    options = ("-p", port) if port else ()
+    return shlex.join((*ssh_to(server, *options), "-s", "sftp"))
 
 
 def spell_via(via: str, node: str, words: Sequence[str]) -> List[str]:

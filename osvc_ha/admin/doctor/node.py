@@ -14,11 +14,11 @@ from osvc_ha.agents.om_commands import read_cluster_certificate
 from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.host import Host
+from osvc_ha.machine import ssh
 from osvc_ha.machine.accounts import account
 from osvc_ha.machine.certificates import dns_names
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import holder
-from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.registry import SYSTEMS, load_system
 from osvc_ha.planner.values import truth
@@ -151,7 +151,7 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
 
 def _refusal(node: str, host: Host) -> str:
     try:
-        done = host.run([*ssh_to(node), "true"], SECONDS)
+        done = host.run(ssh.spell_command(node, ["true"]), SECONDS)
     except HaError as error:
         return str(error)
     return done.words.splitlines()[-1].strip() if done.code else ""

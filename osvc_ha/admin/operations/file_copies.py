@@ -10,7 +10,7 @@ from functools import partial
 from osvc_ha.agents.orders import Orders
 from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
 from osvc_ha.machine.parallel import run_together
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.ssh import spell_remote_shell
 from osvc_ha.planner.errors import ApplyError
 
 RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
@@ -31,7 +31,7 @@ def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *opt
     if node == orders.local:
         argv = [*reading, *writing, *RSYNC, *options, f"{SOURCE}/{file}", f"{TARGET}/{name}"]
     else:
-        remote = (f"--rsh={shlex.join(ssh_to(node)[:-1])}", f"--rsync-path={shlex.join((*writing, 'rsync'))}")
+        remote = (f"--rsh={spell_remote_shell()}", f"--rsync-path={shlex.join((*writing, 'rsync'))}")
         argv = [*reading, *RSYNC, *options, *remote, f"{SOURCE}/{file}", f"{node}:{TARGET}/{name}"]
     if (done := orders.attempt(argv, seconds=LONGEST)).code not in (0, VANISHED):
         words = " ".join(done.words.splitlines()[:2]).replace(SOURCE, folder).replace(TARGET, root)

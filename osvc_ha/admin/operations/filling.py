@@ -8,6 +8,7 @@ import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import suppress
 from pathlib import Path
 from typing import Dict
 
@@ -16,7 +17,9 @@ from osvc_ha.cluster.conventions import COPIES, OPEN_FOLDER, SNAPSHOT_DISK, SNAP
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
+from osvc_ha.machine import node_files
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Unreached, answerable
 from osvc_ha.machine.untrusted import leaves_folder, walk_entries
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
@@ -26,6 +29,7 @@ from .folders import SENT, data_of, way_of
 
 MARKS = Path("/var/lib/osvc_ha/imports")
 PROGRESS_SECONDS = 10.0
+DRBD_SECONDS = 60.0
 # A sender repeats a failed copy after a second. One that fails again has no passing trouble.
 FAILURES = 2
 
@@ -69,6 +73,12 @@ def links_leaving(source: str) -> Iterator[str]:
             yield f"{link!r} is a link that leaves the folder; it is copied, and its target is not"
 
 
+@answerable
+def is_drbd_current(host: Host, resource: str) -> bool:
+    """Does this node's disk of a DRBD resource have all data?"""
+    return host.run(["drbdadm", "dstate", resource], DRBD_SECONDS).out.startswith("UpToDate")
+
+
 class Filling:
     """Fills one service's folder. folder: its config. sources: name in the folder -> original, or "" for none."""
 
@@ -85,24 +95,24 @@ class Filling:
 
     def measure_originals(self) -> int:
         """Return their bytes."""
-        return sum(self._measure(source, "") for source in self.sources.values() if source)
-
-    def _measure(self, folder: str, node: str) -> int:
-        """du also fails when a file disappears, and still prints the sum."""
-        return int(next(iter(self._orders.attempt(["du", "-sB1", folder], node, LONGEST).out.split()), 0))
+        sizes = (node_files.measure_trees(self._orders.host, [source]) for source in self.sources.values() if source)
+        return sum(sum(size.values()) for size in sizes)
 
     def _measure_copy(self, node: str) -> int:
+        """Return the bytes that a node has got. That is only for the progress, so a silent node has none."""
         directory = os.path.dirname(data_of(self.path))
-        if way_of(self.folder) != SNAPSHOTS:
-            return self._measure(directory, node)
-        used = self._orders.attempt(["findmnt", "--bytes", "--noheadings", "--output=USED", f"{directory}/{SNAPSHOT_DISK}"], node).out
-        return int(next(iter(used.split()), 0))
+        peer = self._orders.reach(node, LONGEST)
+        with suppress(Unreached):
+            if way_of(self.folder) == SNAPSHOTS:
+                return peer.ask(node_files.read_used_bytes, f"{directory}/{SNAPSHOT_DISK}")
+            return sum(peer.ask(node_files.measure_trees, [directory]).values())
+        return 0
 
     def find_newer_files(self, node: str) -> Iterator[str]:
         """Yield a sentence for each target on a node that has files which no import has put there."""
         for name in (name for name, source in self.sources.items() if source and not self.marks[name].read()):
             target = f"{data_of(self.path)}/{name}"
-            if self._orders.run(["sh", "-c", 'test ! -e "$0" || find "$0" -not -type d -print -quit', target], node):
+            if self._orders.reach(node).ask(node_files.has_files, target):
                 yield f"{node} has files in {target}, which may be newer; move them away, or the original"
 
     def copy_ahead(self) -> None:
@@ -125,7 +135,7 @@ class Filling:
 
     def _close_directory(self, node: str) -> None:
         """Keep the node's users from a container's setuid files, as the engine does with its volumes."""
-        self._orders.run(["install", "--directory", "--mode=700", os.path.dirname(data_of(self.path))], node)
+        self._orders.reach(node).ask(node_files.close_folder, Path(data_of(self.path)).parent)
 
     def copy_rest(self) -> None:
         """Copy what has changed since, to the node where the folder is active."""
@@ -146,22 +156,24 @@ class Filling:
         since = self._begun.get(node)
         begun = time.time() - DATE_SLACK
         data = data_of(self.path)
+        peer = orders.reach(node, LONGEST)
 
         def copy_folder(name: str) -> None:
             if not (source := self._originals[name]):
-                orders.run(["sh", "-c", 'test -e "$0" || mkdir "$0"', f"{data}/{name}"], node)
+                peer.ask(node_files.make_folders, [f"{data}/{name}"])
             elif since is None or not os.path.isdir(source):
                 # A write through mmap changes a file's date only once between two flushes.
-                orders.run(["sync", "--file-system", source], seconds=LONGEST)
+                node_files.flush_file_system(orders.host, source)
                 run_rsync(source, data, name, node, orders, "--sparse", "--delete", "--ignore-times")
             else:
                 copy_changes(source, data, name, node, orders, since, "--sparse")
 
         if since is None:
-            orders.run(["sh", "-c", f'mkdir -p -m {OPEN_FOLDER:o} "$0" && mkdir -p "$1"', os.path.dirname(data), data], node)
+            peer.ask(node_files.make_folders, [os.path.dirname(data)], OPEN_FOLDER)
+            peer.ask(node_files.make_folders, [data])
         with ThreadPoolExecutor(AT_ONCE) as pool:
             list(pool.map(copy_folder, self.sources))
-        orders.run(["sync", "--file-system", data], node, LONGEST)
+        peer.ask(node_files.flush_file_system, data)
         self._begun.setdefault(node, begun)
 
     def _show_progress(self, work: Callable[[], object], nodes: Sequence[str]) -> None:
@@ -182,7 +194,7 @@ class Filling:
         lacking = [node for node in service.scope if node != active]
 
         def have_files() -> bool:
-            if way_of(service.config) in SENT:
+            if active and way_of(service.config) in SENT:
                 self._refuse_failed_senders(active, lacking)
             lacking[:] = (node for node, has in of_each(lambda node: self._has_files(node, service.config), lacking).items() if not has)
             return not lacking
@@ -197,7 +209,11 @@ class Filling:
 
     def _refuse_failed_senders(self, active: str, standbys: Sequence[str]) -> None:
         for node in standbys:
-            report = json.loads(self._orders.attempt(["cat", str(load_copies().locate_report(self.path, node))], active).out or "{}")
+            text = None
+            # The wait for the files has its own end.
+            with suppress(Unreached):
+                text = self._orders.reach(active).ask(node_files.read_file, load_copies().locate_report(self.path, node))
+            report = json.loads(text or "{}")
             if report.get("failures", 0) >= FAILURES:
                 raise ApplyError(
                     f"{self.path}: {active} cannot send its files to {node}: {report['error']}; fix that, and repeat this command"
@@ -206,7 +222,9 @@ class Filling:
     def _has_files(self, node: str, config: Sections) -> bool:
         orders = self._orders
         if way_of(config) not in SENT:
-            return orders.attempt(["drbdadm", "dstate", short_name(self.path)], node).out.startswith("UpToDate")
+            with suppress(Unreached):
+                return orders.reach(node).ask(is_drbd_current, short_name(self.path))
+            return False
         since = orders.host.monotonic() - self._filled
         age = load_copies().read_age(self.path, way_of(config), "" if node == orders.local else node, orders.host)
         return age is not None and age < since

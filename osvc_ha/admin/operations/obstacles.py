@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Dict, List
+from dataclasses import replace
+from typing import Dict, List, Optional
 
-from osvc_ha import PROGRAM
+from osvc_ha.admin.doctor.planned import list_failed_checks
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import SMALLEST_IMAGE, SNAPSHOTS
-from osvc_ha.cluster.reading import parse_json
+from osvc_ha.host import Host
+from osvc_ha.machine import node_files
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.machine.peers import OtherRelease, Unreached, answerable, greet
 from osvc_ha.planner.values import bytes_of
+from osvc_ha.plugins.copies import load_copies
 
 from .filling import Filling
 from .folders import SENT, way_of
@@ -23,33 +26,18 @@ FOLDERS = "/var/lib/osvc_ha/folders"
 
 
 def find_unreached(orders: Orders) -> List[str]:
-    """Return a sentence for each node that root does not reach from this one."""
-    tries = of_each(lambda node: orders.attempt(["true"], node), orders.read().alive())
-    remedy = "`osvc-ha doctor --fix --yes` sets up ssh"
-    return [
-        f"root does not reach {node} by ssh: {done.words.splitlines()[-1].strip(' .')}; {remedy}"
-        for node, done in tries.items()
-        if done.code
-    ]
+    """Return a sentence for each node that does not answer this one."""
 
+    def find_obstacle(node: str) -> Optional[str]:
+        try:
+            orders.reach(node).ask(greet)
+        except OtherRelease as error:
+            return str(error)
+        except Unreached as error:
+            return f"root does not reach {node} by ssh{str(error).removeprefix(node)}"
+        return None
 
-def ask_node(node: str, words: Sequence[str], orders: Orders) -> Dict[str, Any]:
-    """Return the JSON of a command of osvc-ha on a node. It gets a sender's variables, and none of the shell that has typed the import."""
-    variables = map("=".join, plain_environment("root").items())
-    done = orders.attempt(["env", "-i", *variables, PROGRAM, *words, "--format=json"], node)
-    try:
-        found = dict(parse_json(done.out, node))
-    except ObserveError:
-        found = {"error": {"message": done.words}}
-    if "error" in found:
-        raise ApplyError(f"{node}: `osvc-ha {words[0]}` fails: {found['error']['message']}; each node needs this version of osvc_ha")
-    return found
-
-
-def read_free_bytes(folder: str, node: str, orders: Orders) -> int:
-    """Return the room that a node has for a folder, which need not exist yet."""
-    script = 'folder=$0; until test -d "$folder"; do folder=$(dirname "$folder"); done; df -B1 --output=avail "$folder" || echo 0'
-    return int(orders.run(["sh", "-c", script, folder], node).split()[-1])
+    return [obstacle for obstacle in of_each(find_obstacle, orders.read().alive()).values() if obstacle]
 
 
 def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
@@ -79,17 +67,22 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
 def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> List[str]:
     found: List[str] = []
     ways = {way_of(filling.folder).partition(":")[0] for filling in fillings}
+    # With a sender's variables, and none of the shell that has typed the import.
+    peer = replace(orders.reach(node), variables=plain_environment("root"))
     if ways - {*SENT}:
-        checks = ask_node(node, ("doctor", "--template=folder-copies", "--template=folder-drbd"), orders)["checks"]
-        found += (f"{node}: {check['found']} ({check['fix']})" for check in checks if check["verdict"] == "fail")
-    free = read_free_bytes(FOLDERS, node, orders)
+        found += (f"{node}: {failure}" for failure in peer.ask(list_failed_checks, ["folder-copies", "folder-drbd"]))
+    free = orders.reach(node).ask(node_files.read_free_bytes, FOLDERS)
     if needed > free:
         found.append(f"{node} has {free >> 20} MB free in {FOLDERS}, and the files need {needed / 2**20:.1f} MB; make room")
     for filling in fillings:
         found += filling.find_newer_files(node)
     for way in sorted(ways & {*SENT}):
-        peers = (f"--to={peer}" for peer in orders.read().alive() if peer != node)
-        # Earlier versions know only copies, and not the option.
-        errors = ask_node(node, ("import", "try-senders", *peers, *(["--snapshots"] if way == SNAPSHOTS else [])), orders)["errors"]
-        found += (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
+        others = [other for other in orders.read().alive() if other != node]
+        found += (f"{node} could not send files to {other}: {why}" for other, why in peer.ask(try_senders, others, way).items() if why)
     return found
+
+
+@answerable
+def try_senders(host: Host, nodes: List[str], method: str) -> Dict[str, str]:
+    """Send a scratch folder to each node, and return why that has failed; "" where it has not."""
+    return of_each(lambda node: load_copies().try_sending(node, method, host), nodes)

@@ -9,13 +9,14 @@ from typing import List
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.types import Sections
+from osvc_ha.machine import node_files
 from osvc_ha.machine.durable import sync_folder
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 
-from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
-from .obstacles import ROOM, read_free_bytes
+from .file_copies import DATE_SLACK, copy_changes, run_rsync
+from .obstacles import ROOM
 from .undoing import Undoing
 
 PLAIN = "plain"
@@ -23,8 +24,8 @@ PLAIN = "plain"
 
 def refuse_without_room(directory: str, orders: Orders) -> None:
     """Raise UnsafePlan unless the disk can hold a second copy of the files."""
-    needed = ROOM * int(next(iter(orders.attempt(["du", "-sB1", f"{directory}/data/"], seconds=LONGEST).out.split()), 0))
-    if needed > (free := read_free_bytes(directory, orders.local, orders)):
+    needed = ROOM * sum(node_files.measure_trees(orders.host, [f"{directory}/data/"]).values())
+    if needed > (free := node_files.read_free_bytes(orders.host, directory)):
         raise UnsafePlan(f"{orders.local} has {free >> 20} MB free in {directory}, and the files need {needed / 2**20:.0f} MB; make room")
 
 
@@ -36,14 +37,14 @@ def make_plain(path: str, directory: str, after: Sections, orders: Orders, undoi
     live = os.path.realpath(data)
     plain = data.with_name(PLAIN)
     with undoing:
-        undoing.note(lambda orders: orders.run(["rm", "-rf", "--one-file-system", str(plain)], seconds=LONGEST))
+        undoing.note(lambda orders: node_files.remove_trees(orders.host, [str(plain)]))
         orders.say(f"{path}: copying its files to {plain}")
-        orders.run(["sync", "--file-system", live], seconds=LONGEST)
+        node_files.flush_file_system(orders.host, live)
         run_rsync(live, directory, PLAIN, orders.local, orders, "--sparse", "--delete", "--ignore-times")
         undoing.note(lambda orders: orders.restore(path, before, start=True))
         orders.stop(path)
         copy_changes(live, directory, PLAIN, orders.local, orders, since, "--sparse")
-        orders.run(["sync", "--file-system", directory], seconds=LONGEST)
+        node_files.flush_file_system(orders.host, directory)
         # A start by snapshots would set the directory aside, and make the link again.
         data.unlink()
         plain.rename(data)

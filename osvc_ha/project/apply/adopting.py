@@ -16,7 +16,6 @@ from osvc_ha import PROGRAM
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from osvc_ha.admin.operations.filling import Mark
-from osvc_ha.admin.operations.obstacles import read_free_bytes
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster.agent_words import spelled
@@ -25,6 +24,7 @@ from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import label_private
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.stores import KINDS, store_listeners, store_of
+from osvc_ha.machine import node_files
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
@@ -38,8 +38,6 @@ from osvc_ha.project.translate.own_image import AdoptedStore, merge_run_args
 
 from . import reading
 from .deploying import DOCKER, Deployment
-
-LIST_FILES = 'for folder; do test ! -e "$folder" || ls -A "$folder"; done'
 
 
 class StoreAdoption:
@@ -76,7 +74,7 @@ class StoreAdoption:
         size = self._survey.size
         folder = self._config.directory
         self._refuse_other_data()
-        for node, free in of_each(lambda node: read_free_bytes(folder, node, orders), self._list_nodes()).items():
+        for node, free in of_each(lambda node: orders.reach(node).ask(node_files.read_free_bytes, folder), self._list_nodes()).items():
             if free < size:
                 raise UnsafePlan(f"{node} has {free >> 20} MB free for {folder}, and the data needs {size >> 20} MB; make room")
         source = self._source or f"{escape_controls(self._survey.data)} in {self._name}"
@@ -87,10 +85,10 @@ class StoreAdoption:
 
     def _refuse_other_data(self) -> None:
         orders = self._orders
-        folders = list(map(str, self._adoption.list_folders(self._config)))
+        folders = list(map(Path, self._adoption.list_folders(self._config)))
 
         def has_files(node: str) -> bool:
-            return bool(folders and orders.run(["sh", "-c", LIST_FILES, "sh", *folders], node).strip())
+            return bool(folders) and orders.reach(node).ask(node_files.has_entries, folders)
 
         if self._mark.read():
             return
@@ -107,7 +105,7 @@ class StoreAdoption:
         self._mark.write()
         self._adoption.discard(self._config, orders.read(), orders.host)
         folders = (*self._adoption.list_folders(self._config), Path(self._config.directory, COPY))
-        of_each(lambda node: orders.run(["rm", "-rf", "--", *map(str, folders)], node), self._list_nodes())
+        of_each(lambda node: orders.reach(node).ask(node_files.remove_trees, list(map(str, folders))), self._list_nodes())
         change_values(self.path, {**_close_ports(self._store), **self._survey.values, **self._describe_data()}, orders)
         self._config = read_store_config(self.path, self._store, orders)
         orders.run([PROGRAM, "password", self.path, "--write"])
@@ -133,9 +131,9 @@ class StoreAdoption:
         self._adoption.flush(self._old, orders.host)
         self._begun = time.time() - DATE_SLACK
         # A write through mmap changes a file's date only once between two flushes.
-        orders.run(["sync", "--file-system", self._source], seconds=LONGEST)
+        node_files.flush_file_system(orders.host, self._source)
         run_rsync(self._source, str(place.parent), place.name, orders.local, orders, f"--chown={owner}")
-        orders.run(["sync", "--file-system", str(place)], seconds=LONGEST)
+        node_files.flush_file_system(orders.host, str(place))
 
     def flush(self) -> None:
         """Keep the old server's stop short."""
@@ -212,9 +210,9 @@ def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
     folder, name = os.path.split(file)
 
     def copy(node: str) -> None:
-        orders.run(["mkdir", "-p", folder], node)
+        orders.reach(node).ask(node_files.make_folders, [folder])
         run_rsync(file, folder, name, node, orders, *options)
-        orders.run(["sync", file, folder], node)
+        orders.reach(node).ask(node_files.flush_files, [Path(file), Path(folder)])
 
     of_each(copy, set(orders.read().object(path).scope) - {orders.local})
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterator, Sequence
-from itertools import product
 from typing import Any, Dict, List
 
 from osvc_ha.admin.operations import images
@@ -16,6 +15,7 @@ from osvc_ha.agents.sources.images import find_image
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import DIGEST, FOLDERS
 from osvc_ha.cluster.types import Sections
+from osvc_ha.machine import node_files
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.apply.versions import Version, read_version
@@ -169,8 +169,9 @@ class Deployment:
         for group in (group for group in self.result.groups if group.path == path and not group.moves):
             nodes = self.orders.read().alive() if group.everywhere else [self.result.choices.home]
             mounts = (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data)
-            for source, node in product(sorted({mount.source for mount in mounts} - group.carried.keys()), nodes):
-                self.orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', source], node)
+            sources = sorted({mount.source for mount in mounts} - group.carried.keys())
+            for node in nodes if sources else ():
+                self.orders.reach(node).ask(node_files.make_folders, sources)
 
     def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
         """An image with other files or settings is a change too."""

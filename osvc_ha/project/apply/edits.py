@@ -6,17 +6,17 @@ The folder for git has no checksum of them, because one would let anybody test g
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import List, Tuple
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.imported import FOLDERS, ORIGINALS
 from osvc_ha.cluster.types import Object
+from osvc_ha.machine import node_files
 from osvc_ha.machine.database_files import walk_folder
-from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.project.translate.services import Import, Service
 
 CARRIED = "--deploy gives it to the service"
@@ -67,7 +67,7 @@ def carry_edits(result: Import, earlier: Mapping[str, Object], orders: Orders) -
                     continue
                 raise UnsafePlan(f"{source} was edited, and {group.path} runs nowhere to take that edit; run `om {group.path} start` first")
             copy = group.locate_copy(source)
-            found = orders.run(["sh", "-c", 'dd if="$0" iflag=nofollow,nonblock status=none | sha256sum', copy], node)[: len(now[name])]
+            found = _hash_copy(copy, node, orders)[: len(now[name])]
             if found == before.get(name):
                 orders.say(f"{group.path}: {copy} gets the edit of {source}")
                 _overwrite(copy, result.project.files[source].text, node, orders)
@@ -78,9 +78,15 @@ def carry_edits(result: Import, earlier: Mapping[str, Object], orders: Orders) -
                 orders.say(f"! {source} is not copied, because {group.path} may have written to its copy; edit {copy} on {node}")
 
 
+def _hash_copy(path: str, node: str, orders: Orders) -> str:
+    """Return the checksum of a copy; "" if the application has removed it, or has put something else in its place."""
+    with suppress(ApplyError):
+        return orders.reach(node).ask(node_files.hash_file, Path(path)) or ""
+    return ""
+
+
 def _overwrite(path: str, text: str, node: str, orders: Orders) -> None:
-    """Write in place, so that the file keeps its owner and the container keeps its mount."""
-    argv = ["dd", f"of={path}", "oflag=nofollow,nonblock", "conv=nocreat,fsync", "status=none"]
-    done = orders.host.run(argv if node == orders.local else [*ssh_to(node), shlex.join(argv)], orders.seconds, text)
-    if done.code:
-        raise ApplyError(f"{node}: {path} was not written: {done.words}; copy the original there")
+    try:
+        orders.reach(node).ask(node_files.overwrite_file, Path(path), text)
+    except HaError as error:
+        raise ApplyError(f"{path} was not written: {error}; copy the original there") from error

@@ -13,6 +13,7 @@ from osvc_ha.admin.operations.asking import Answer, ask_all, list_questions
 from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_TLS
 from osvc_ha.cluster.types import Object
+from osvc_ha.machine import node_files
 from osvc_ha.machine.issuing import self_signed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
@@ -40,7 +41,8 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
             orders.host.replace(Path(staged, name), file.text, file.mode)
 
         def supply(node: str) -> None:
-            orders.run(["mkdir", "-p", str(directory / FILES), str(directory / TRAEFIK_DYNAMIC)], node)
+            peer = orders.reach(node)
+            peer.ask(node_files.make_folders, [str(directory / FILES), str(directory / TRAEFIK_DYNAMIC)])
             for name, original in originals.items():
                 if original:
                     # A container goes on seeing the old file where one is replaced and not written in place.
@@ -48,11 +50,11 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
                         original, str(directory), name, node, orders, "--inplace", "--update" if proxy.copies[name].own else "--delete"
                     )
                 elif name.startswith(FILES):
-                    orders.run(["mkdir", "-p", str(directory / name)], node)
+                    peer.ask(node_files.make_folders, [str(directory / name)])
             run_rsync(os.path.realpath(staged), str(directory), "", node, orders, "--inplace", "--checksum")
             # A running Traefik reads its certificates again after any change in this folder.
-            orders.run(["touch", "--no-create", str(directory / TRAEFIK_TLS)], node)
-            orders.run(["sync", "--file-system", str(directory)], node)
+            peer.ask(node_files.touch_file, directory / TRAEFIK_TLS)
+            peer.ask(node_files.flush_file_system, str(directory))
 
         of_each(supply, orders.read().alive())
 

@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from collections.abc import Iterator
 from functools import partial
 from typing import List
 
-from osvc_ha.admin.operations.obstacles import ask_node
 from osvc_ha.admin.operations.undoing import Undoing
 from osvc_ha.agents.orders import Orders
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.networks import PORT
 from osvc_ha.cluster.types import Sections
+from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
+from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.translate.network import Network, list_tables
 
 from .deploying import DOCKER, Deployment
 
 PACKAGES = {"nft": "nftables", "dnsmasq": "dnsmasq-base", "iptables": "iptables", "haproxy": "haproxy"}
-LACKING = 'PATH=$PATH:/usr/sbin:/sbin; for name; do command -v "$name" >/dev/null || echo "$name"; done'
 # A node may still be making its tunnels.
 REACH_SECONDS = 20.0
 
@@ -36,15 +40,43 @@ def find_obstacles(network: Network, deployment: Deployment) -> Iterator[str]:
 
 def _examine_node(network: Network, orders: Orders, node: str) -> List[str]:
     found = []
-    if lacking := orders.run(["sh", "-c", LACKING, "sh", *PACKAGES], node).split():
+    peer = orders.reach(node)
+    lacking = peer.ask(list_lacking_programs, list(PACKAGES))
+    if lacking:
         found.append(f"{node} lacks {' and '.join(lacking)}; run `apt-get install {' '.join(PACKAGES[name] for name in lacking)}` there")
-    ports = {str(outer) for member in network.table.members.values() for outer, _ in member.udp}
-    for row in orders.run(["ss", "-Hlunp"], node).splitlines() if ports else ():
-        address, _, port = row.split()[3].rpartition(":")
-        # A container of Compose gives its port up.
-        if port in ports and not is_loopback(address.partition("%")[0].strip("[]")) and not (node == orders.local and '"docker' in row):
+    ports = [outer for member in network.table.members.values() for outer, _ in member.udp]
+    if ports:
+        for port in peer.ask(list_taken_udp_ports, ports, is_home=peer.is_local):
             found.append(f"{node}: a program has the UDP port {port}, which the project would take there; end it, or publish another port")
     return found
+
+
+@answerable
+def list_lacking_programs(host: Host, names: List[str]) -> List[str]:
+    """Return those of these programs that this node does not have."""
+    folders = f"{host.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
+    return [name for name in names if not shutil.which(name, path=folders)]
+
+
+@answerable
+def list_taken_udp_ports(host: Host, ports: List[int], is_home: bool) -> List[int]:
+    """Return those of these ports that a program has on this node. On the project's home, a container of Compose gives its port up."""
+    done = host.run(["ss", "-Hlunp"])
+    if done.code:
+        raise ApplyError(f"ss: {done.words}")
+    taken = []
+    for row in done.out.splitlines():
+        address, _, port = row.split()[3].rpartition(":")
+        is_shared = not is_loopback(address.partition("%")[0].strip("[]"))
+        if port in map(str, ports) and is_shared and not (is_home and '"docker' in row):
+            taken.append(int(port))
+    return taken
+
+
+@answerable
+def try_tunnels(host: Host, path: str) -> List[str]:
+    """Return the nodes that do not answer this one through the tunnels of a network service."""
+    return find_unreached_nodes(path, Source(None, "", host).read())
 
 
 def list_outsiders(deployment: Deployment) -> Iterator[str]:
@@ -71,8 +103,8 @@ def start_network(network: Network, orders: Orders) -> None:
     orders.start(network.path)
 
     def find_unreached() -> List[str]:
-        answers = of_each(lambda node: ask_node(node, ("import", "try-tunnels", network.path), orders), orders.read().alive())
-        return [f"{node} to {peer}" for node, answer in answers.items() for peer in answer["unreached"]]
+        answers = of_each(lambda node: orders.reach(node).ask(try_tunnels, network.path), orders.read().alive())
+        return [f"{node} to {peer}" for node, unreached in answers.items() for peer in unreached]
 
     if not orders.host.wait(lambda: not find_unreached(), REACH_SECONDS, 1.0) and (links := find_unreached()):
         raise ApplyError(f"the containers' packets do not pass from {', '.join(links)}; let UDP port {PORT} pass between the nodes")

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Dict, List, NamedTuple, Tuple
+from pathlib import Path
+from typing import Dict, List, NamedTuple, Set, Tuple
 
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.filling import MARKS
@@ -21,8 +23,9 @@ from osvc_ha.cluster.networks import find_network, has_table
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine import kept_logs
+from osvc_ha.machine import kept_logs, node_files
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.containers import DOCKER, find_store_system, list_containers
@@ -35,14 +38,6 @@ REMOVED = "/var/lib/osvc_ha/removed"
 OF_REMOVALS = "osvc-ha-removal"
 KEY = "services"
 CLOSE_SECONDS = 20.0
-# The arguments are pairs of a path and its new one.
-SET_ASIDE = f"""while test $# != 0; do
-    if test -e "$1"; then
-        ! mountpoint -q "$1/{SNAPSHOT_DISK}" || umount "$1/{SNAPSHOT_DISK}" || exit
-        rmdir "$1" 2>/dev/null || {{ install -d -m700 "${{2%/*}}" && mv -T "$1" "$2"; }} || exit
-    fi
-    shift 2
-done"""
 
 
 class Left(NamedTuple):
@@ -87,11 +82,11 @@ def list_data(service: Object) -> Iterator[str]:
 
 def measure_data(paths: Sequence[str], orders: Orders) -> List[Left]:
     """Return those of these paths that each node has. Of a folder by snapshots, the file with its file system counts."""
-    mounted = [f"--exclude={path}/{SNAPSHOT_DISK}" for path in paths]
+    mounted = [f"{path}/{SNAPSHOT_DISK}" for path in paths]
 
     def measure(node: str) -> List[Left]:
-        rows = (line.split("\t") for line in orders.attempt(["du", "-sB1", *mounted, "--", *paths], node, LONGEST).out.splitlines())
-        return [Left(node, path, int(size)) for size, path in rows]
+        sizes = orders.reach(node, LONGEST).ask(node_files.measure_trees, paths, mounted)
+        return [Left(node, path, size) for path, size in sizes.items()]
 
     return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
 
@@ -179,11 +174,17 @@ def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
     of_each(close, {listener.path for listener in own}, WAITING_AT_ONCE)
 
     def is_listening(node: str) -> bool:
-        rows = (row.split() for row in orders.attempt(["ss", "-Hltnp"], node).out.splitlines() if '"haproxy"' in row)
-        return any(int(row[3].rpartition(":")[2]) in ports for row in rows)
+        return not ports.isdisjoint(orders.reach(node).ask(list_haproxy_ports))
 
     if ports and not orders.host.wait(lambda: not any(of_each(is_listening, orders.read().alive()).values()), CLOSE_SECONDS, 0.3):
         orders.say(f"HAProxy still listens on some of the ports {', '.join(map(str, sorted(ports)))}; `osvc-ha status` says why")
+
+
+@answerable
+def list_haproxy_ports(host: Host) -> Set[int]:
+    """Return the ports on which HAProxy listens here."""
+    rows = (row.split() for row in host.run(["ss", "-Hltnp"]).out.splitlines() if '"haproxy"' in row)
+    return {int(row[3].rpartition(":")[2]) for row in rows}
 
 
 def _purge(orders: Orders, path: str) -> None:
@@ -202,7 +203,8 @@ def _purge(orders: Orders, path: str) -> None:
 
 def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: str) -> None:
     moves = {path: f"{aside}/{'.'.join(path.split('/')[-2:])}" for one in traces.values() for path in one.data}
-    lines = [shlex.join(("rm", "-rf", "--", *(str(MARKS / short_name(path)) for path in traces)))]
+    orders.reach(node).ask(node_files.remove_trees, [str(MARKS / short_name(path)) for path in traces])
+    lines: List[str] = []
     for path, names in ((path, one.containers) for path, one in traces.items() if one.containers):
         lines += (
             f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}',
@@ -210,7 +212,20 @@ def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: 
         )
     orders.attempt(["sh", "-c", "\n".join(lines)], node)
     remove_volumes([path for path, one in traces.items() if one.containers], orders, node)
-    orders.run(["sh", "-c", SET_ASIDE, "sh", *(word for pair in moves.items() for word in pair)], node, LONGEST)
+    orders.reach(node, LONGEST).ask(set_aside, moves)
+
+
+@answerable
+def set_aside(host: Host, moves: Mapping[str, str]) -> None:
+    """Move each of these files and folders to its new path. An empty folder is only removed."""
+    for old, new in moves.items():
+        disk = f"{old}/{SNAPSHOT_DISK}"
+        if os.path.ismount(disk):
+            node_files.run_program(["umount", disk], host)
+        host.remove_directory(Path(old))
+        if os.path.exists(old):
+            node_files.close_folder(host, Path(new).parent)
+            node_files.run_program(["mv", "--no-target-directory", "--", old, new], host)
 
 
 def remove_volumes(paths: Sequence[str], orders: Orders, node: str) -> None:
@@ -225,4 +240,4 @@ def remove_volumes(paths: Sequence[str], orders: Orders, node: str) -> None:
 
 def delete_data(paths: Sequence[str], orders: Orders) -> None:
     """Delete these folders on each node."""
-    of_each(lambda node: orders.run(["rm", "-rf", "--one-file-system", "--", *paths], node, LONGEST), orders.read().alive())
+    of_each(lambda node: orders.reach(node, LONGEST).ask(node_files.remove_trees, paths), orders.read().alive())

@@ -8,9 +8,12 @@ from pathlib import Path
 from typing import Dict, List, Set, Tuple
 
 from osvc_ha.admin.operations.filling import links_leaving
-from osvc_ha.admin.operations.obstacles import ask_node, find_obstacles
+from osvc_ha.admin.operations.obstacles import find_obstacles
 from osvc_ha.cluster.types import Sections
+from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
+from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.planner.errors import HaError
 from osvc_ha.project.translate.proxy import API_PORT
 
@@ -76,10 +79,16 @@ def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
         runs = proxy and proxy.path in cluster.objects and node in cluster.objects[proxy.path].placed()
         ports: Dict[int, str] = {**wanted, **({} if runs else of_proxy)}
         asked = sorted(ports.keys() - (_list_released(deployment) if node == home else set()))
-        holders = ask_node(node, ("import", "find-holders", *map(str, asked)), orders)["holders"] if asked else {}
-        return [f"{node}: {ports[int(port)]} needs a port, and {said}" for port, said in holders.items() if said]
+        holders = orders.reach(node).ask(find_holders, asked) if asked else {}
+        return [f"{node}: {ports[port]} needs a port, and {said}" for port, said in holders.items() if said]
 
     return (obstacle for several in of_each(find_taken, cluster.alive()).values() for obstacle in several)
+
+
+@answerable
+def find_holders(host: Host, ports: List[int]) -> Dict[int, str]:
+    """Say who listens on each of these ports of this node; "" for a free one."""
+    return {port: who_listens(port, host) for port in ports}
 
 
 def _list_ports(config: Sections) -> Set[int]:

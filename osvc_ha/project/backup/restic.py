@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -14,7 +13,7 @@ from typing import Any, List, NamedTuple, Tuple
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.confinement import SOURCE, confine_folder
 from osvc_ha.machine.output import note
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.ssh import spell_sftp_command
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.plugins.backups.kinds import SECONDS, Storage
 
@@ -93,8 +92,8 @@ class Restic:
     def _attempt(self, words: Sequence[str], seconds: float, before: Sequence[str] = (), text: str = "", **more: str) -> Completed:
         options = [f"--cache-dir={CACHE}"]
         if found := SFTP.match(self._url):
-            ssh = ssh_to(found["long"] or found["short"], *(("-p", found["port"]) if found["port"] else ()))
-            options += ("--option", f"sftp.command={shlex.join((*ssh, '-s', 'sftp'))}")
+            command = spell_sftp_command(found["long"] or found["short"], found["port"])
+            options += ("--option", f"sftp.command={command}")
         own = {name: value for name, value in os.environ.items() if not name.startswith("RESTIC_")}
         variables = {**own, **self._repository.variables, "RESTIC_REPOSITORY": self._url, **more}
         try:

@@ -10,8 +10,9 @@ from typing import Any, NamedTuple
 
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.images import open_images, read_image_id
-from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
+from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.agents.orders import Orders
+from osvc_ha.machine import node_files
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.saving import load_saving
 from osvc_ha.project.containers import DOCKER
@@ -59,7 +60,7 @@ def assemble_places(
 
 def fetch_point(opened: Opened, point: points.Point, record: Record, parts: Mapping[str, Any], root: Path, orders: Orders) -> Staged:
     """Bring a restore point's images into the engine, and its data below an empty folder."""
-    if ROOM * point.size > (free := read_free_bytes(str(root), orders.local, orders)):
+    if ROOM * point.size > (free := node_files.read_free_bytes(orders.host, str(root))):
         raise UnsafePlan(
             f"{orders.local} has {free >> 20} MB free in {root}, and the backup needs {int(ROOM * point.size) >> 20} MB; make room"
         )

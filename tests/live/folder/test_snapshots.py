@@ -1,12 +1,15 @@
 """A folder by snapshots, between nodes that lose their power, their network and their room."""
 
 import os
+import shlex
 import sys
 
 import pytest
 
 from osvc_ha import PROGRAM
+from osvc_ha.admin.operations.obstacles import try_senders
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.machine.peers import write_request
 from tests.support.folders.folder_nodes import DATA, HOME
 from tests.support.folders.snapshot_nodes import DISK, FOLDERS, LOG, SENDER, WHY_NOT, Nodes
 
@@ -212,6 +215,7 @@ def test_plain_files_are_taken_in_and_a_missing_btrfs_is_named(nodes):
     assert "has its files in snapshots" in nodes.attempt("n3", "start").err and nodes.sh("n1", f"cat {DATA}/kept") == "first\n"
 
     nodes.sh("n3", "rm $(which mkfs.btrfs)")
-    said = nodes.sh("n1", f"{PROGRAM} import try-senders --snapshots --to=n2 --to=n3 --format=json")
+    request = write_request(try_senders, (["n2", "n3"], "snapshots"), {})
+    said = nodes.sh("n1", f"printf %s {shlex.quote(request)} | {PROGRAM} answer")
     assert '"n2": ""' in said and "install btrfs-progs, or replicate the folder by copies or on DRBD" in said
     assert "trial" not in "".join(nodes.sh(name, f"ls {FOLDERS}; cat /proc/mounts") for name in nodes.names)

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.folders import TEMPLATES
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.project.apply.reading import read_project

@@ -8,8 +8,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.folders import TEMPLATES
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.references import referred
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host

@@ -1,15 +1,15 @@
 """An order waits until the nodes of a service have the same config, also on a node that is not one of them."""
 
+import hashlib
 from types import SimpleNamespace
 
 import pytest
 
 from osvc_ha.agents import orders
 from osvc_ha.cluster.types import Cluster, Node, Object
-from osvc_ha.host import Completed
 from osvc_ha.lab.testing import FakeHost
-from osvc_ha.machine.peers import MARK
 from osvc_ha.planner.errors import NotConverged
+from tests.support.calls.answers import answer_with
 
 SHOP = "prod/svc/shop"
 
@@ -22,18 +22,18 @@ def freeze_from_n3(monkeypatch, tmp_path):
         requests = []
 
         def run_on_peer(argv, text):
-            if argv[-1].startswith("sha256sum"):
-                return Completed(0, configs.get(argv[-2], ""), "")
+            if "hash_file" in text:
+                return answer_with(hashlib.sha256(configs[argv[-2]].encode()).hexdigest() if argv[-2] in configs else None)
             requests.append(text)
-            return Completed(0, f'\n{MARK}{{"secrets": [], "value": [0, "", ""]}}\n', "")
+            return answer_with([0, "", ""])
 
         file = tmp_path / "shop.conf"
         if "n3" in configs:
-            file.touch()
+            file.write_text(configs["n3"])
         nodes = {name: Node(name, True) for name in ("n1", "n2", "n3")}
         cluster = Cluster("", "", "n3", nodes, {SHOP: Object(SHOP, ("n1", "n2"), {})}, agent="3")
         monkeypatch.setattr(orders, "Source", lambda *_: SimpleNamespace(read=lambda: cluster, read_joined=lambda: cluster))
-        host = FakeHost(programs={"ssh": run_on_peer, "sha256sum": Completed(0, configs.get("n3", ""), "")})
+        host = FakeHost(programs={"ssh": run_on_peer})
         monkeypatch.setattr(orders, "Host", lambda: host)
         monkeypatch.setattr(orders, "config_file", lambda path: file)
         orders.Orders(5, print, host).act(SHOP, "freeze_instance", "n1")

@@ -4,8 +4,8 @@ from itertools import permutations
 
 import pytest
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.creation import KINDS, creations, with_ports
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import secrets
-import shlex
 from contextlib import closing, suppress
 
 from osvc_ha.cluster.conventions import SNAPSHOT_DISK
 from osvc_ha.host import Host
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.node_files import remove_trees
+from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.folder.config import parse
 from osvc_ha.systems.folder.state import Copy, Term
@@ -16,16 +16,15 @@ from osvc_ha.systems.folder.state import Copy, Term
 from .answers import make_receiver
 from .link import Link
 
-REMOVE = f'umount --lazy "$0/{SNAPSHOT_DISK}"; rm -rf "$0" "$1"'
+REMOVE_SECONDS = 20.0
 
 
 def try_sending(node: str, method: str, host: Host) -> str:
     """Return why a sender on this node would fail to reach that one; "" if it would not."""
     nonce = secrets.token_hex(4)
-    config = parse({"path": f"osvc-ha/svc/trial-{nonce}", "method": method})
+    config = parse({"path": _name_service(nonce), "method": method})
     term = Term(1, "", nonce)
     own = make_receiver(config, host)
-    remove = ("sh", "-c", REMOVE, config.directory, config.runtime_dir)
     try:
         with own.disk.opened() as record, closing(Link(node, config, host)) as link:
             own.disk.open_data(record)
@@ -34,7 +33,20 @@ def try_sending(node: str, method: str, host: Host) -> str:
     except HaError as error:
         return str(error).removeprefix(f"{node}: ").replace(f"/osvc-ha.trial-{nonce}", "")
     finally:
-        for argv in (remove, (*ssh_to(node), shlex.join(remove))):
-            with suppress(ApplyError):
-                host.run(argv)
+        for peer in (Peer("this node", True, host), Peer(node, False, host, REMOVE_SECONDS)):
+            with suppress(HaError):
+                peer.ask(remove_scratch_folder, nonce)
     return ""
+
+
+@answerable
+def remove_scratch_folder(host: Host, nonce: str) -> None:
+    """Remove what a trial has made on this node."""
+    config = parse({"path": _name_service(nonce)})
+    with suppress(ApplyError):
+        host.run(["umount", "--lazy", f"{config.directory}/{SNAPSHOT_DISK}"])
+    remove_trees(host, [config.directory, config.runtime_dir])
+
+
+def _name_service(nonce: str) -> str:
+    return f"osvc-ha/svc/trial-{nonce}"

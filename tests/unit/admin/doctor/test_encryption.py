@@ -2,17 +2,19 @@
 
 import os
 import subprocess
+import sys
 
 import pytest
 
-from osvc_ha.admin.doctor import encryption
+from osvc_ha.admin.doctor import encryption, planned
 from osvc_ha.cli import doctor, importing
 
 
 @pytest.mark.parametrize(("module", "slow"), [("zlib", ("n1", "n2")), ("Cryptodome.Cipher.AES", ())])
 def test_what_each_running_daemon_has_loaded_counts(module, slow, tmp_path, monkeypatch, host):
     """ssh leads back to this machine for n2, and fails for n3."""
-    host.replace(tmp_path / "ssh", '#!/bin/sh\nshift $(($# - 2))\ntest "$1" = n2 && exec sh -c "$2"\nexit 255\n', 0o755)
+    answer = f"{sys.executable} -m osvc_ha.cli answer"
+    host.replace(tmp_path / "ssh", f'#!/bin/sh\nshift $(($# - 2))\ntest "$1" = n2 && exec {answer}\nexit 255\n', 0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setattr(encryption, "DAEMON_PIDS", [tmp_path / "missing.pid", tmp_path / "osvcd.pid"])
     argv = ["/usr/bin/python3", "-uc", f"import sys, {module}; print(); sys.stdin.read()"]
@@ -27,7 +29,7 @@ def test_what_each_running_daemon_has_loaded_counts(module, slow, tmp_path, monk
 def test_an_import_keeps_the_timers_and_names_the_slow_peer(step, spoilt, monkeypatch, host):
     """In its trial and after the move, with the remedy."""
     facts = spoilt(agent={"systems": ("application",)}, slow_encryption=("n2",))
-    for module in (doctor, importing):
+    for module in (doctor, importing, planned):
         monkeypatch.setattr(module, "gather", lambda *_: facts)
     monkeypatch.setattr(importing, "TIMERS", ("takeover",))
     monkeypatch.setattr(doctor, "_of_peer", lambda *_: [])

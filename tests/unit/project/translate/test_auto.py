@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.folders import way_of, without_folder
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.project.translate.services import refuse_deploy

@@ -11,9 +11,9 @@ import pytest
 from osvc_ha.admin.audit.findings import report_of
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import from_configs
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.doctor.unused import unused_values
 from osvc_ha.admin.operations.folders import with_copy
-from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.config_text import joined, text_of
 from osvc_ha.cluster.networks import NEEDS
 from osvc_ha.host import Host

@@ -27,11 +27,11 @@ def fill(tmp_path, say):
     write(tmp_path / "uploads/file", 3)
     write(tmp_path / "app.db", 2)
 
-    def attempt(argv, node, seconds):
-        return Host().run([*argv[:-1], f"{tmp_path / node}{argv[-1]}"] if node else argv, seconds)
+    def reach(node, seconds):
+        return SimpleNamespace(ask=lambda function, paths: function(Host(), [f"{tmp_path / node}{path}" for path in paths]))
 
     sources = {"uploads": str(tmp_path / "uploads"), "app.db": str(tmp_path / "app.db"), "new": ""}
-    return filling.Filling(SHOP, {}, sources, SimpleNamespace(host=Host(), attempt=attempt, say=say))
+    return filling.Filling(SHOP, {}, sources, SimpleNamespace(host=Host(), reach=reach, say=say))
 
 
 def test_a_long_copy_tells_how_much_each_node_has(tmp_path, monkeypatch):

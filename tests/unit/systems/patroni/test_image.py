@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from osvc_ha.cli.doctor import template_of
+from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
