@@ -9,11 +9,11 @@ from typing import Any, Dict, Optional
 
 import click
 
-from osvc_ha.admin.audit.findings import UNCHECKED, Report, condense, report_of
+from osvc_ha.admin.audit.findings import UNCHECKED, Report, condense_findings, report_of
 from osvc_ha.admin.audit.forecast import Forecast
-from osvc_ha.admin.audit.gather import find_refusing, gather, lacking_here, measure_memory, needs_of
+from osvc_ha.admin.audit.gather import find_lacking_here, find_refusing, gather, list_needs_on, measure_memory
 from osvc_ha.admin.audit.knowledge import Knowledge
-from osvc_ha.admin.audit.page import page_of
+from osvc_ha.admin.audit.page import render_page
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
@@ -53,7 +53,7 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     report = report_of(Forecast(cluster, known, planned=bool(without)), without)
     shape.show(form, report.document() if form == "json" else {}, ["\n".join(lines_of(report))] if form == "text" else ())
     if html:
-        host.replace(html, page_of(report, cluster.name), 0o644)
+        host.replace(html, render_page(report, cluster.name), 0o644)
     unknown = without and any(finding.outcome == UNCHECKED for finding in report.findings)
     code = (UnsafePlan.exit_code if without else 1) if report.harmed or report.down else ObserveError.exit_code if unknown else 0
     raise click.exceptions.Exit(code)
@@ -67,7 +67,7 @@ def audit_now(host: Host, awaited: Collection[str] = ()) -> Report:
 
 
 def _describe_node(cluster: Cluster, known: Knowledge, host: Host) -> Dict[str, Any]:
-    lacks = list(lacking_here(needs_of(cluster, known, cluster.local), host))
+    lacks = list(find_lacking_here(list_needs_on(cluster, known, cluster.local), host))
     return {"node": cluster.local, "lacks": lacks, "memory": measure_memory(cluster, host)}
 
 
@@ -86,7 +86,7 @@ def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, h
     def examine(node: str) -> Optional[Dict[str, Any]]:
         if node == cluster.local:
             return _describe_node(cluster, known, host)
-        if not needs_of(cluster, known, node):
+        if not list_needs_on(cluster, known, node):
             return {"lacks": ()}
         with suppress(HaError):
             return targets.examine_node(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)
@@ -105,6 +105,6 @@ def lines_of(report: Report) -> Iterator[str]:
     rows.insert(1, ("─" * (sum(widths) + 3 * len(report.faults)),))
     yield from (" " + "   ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
     yield ""
-    for finding in condense(report.findings):
+    for finding in condense_findings(report.findings):
         yield f"! {finding.outcome}: {finding.sentence}\n  > {finding.remedy}"
     yield report.summary

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.admin.audit.gather import lacking_here
+from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.agents.resource import LastStart
 from osvc_ha.agents.siblings import list_resources
@@ -110,7 +110,7 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         if instance.up:
             risks += [(f"the container {name} does not run", f"osvc-ha logs {path}") for name in containers if name not in running]
         elif service.topology != "flex" and service.orchestrate == "ha":
-            lacking = (need for need in lacking_here(profiles[path].needs, host) if not need.startswith("origin "))
+            lacking = (need for need in find_lacking_here(profiles[path].needs, host) if not need.startswith("origin "))
             risks += [(f"this standby lacks the {need}, so it may not start", "osvc-ha audit  # has the remedy") for need in lacking]
         found = _examine_resources(service, instance.up, cluster, evaluated, host)
         return found._replace(risks=[*risks, *found.risks], containers=running)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Dict, List, NamedTuple, Tuple
+from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.admin.doctor.checks.cluster import SLOW_TAKEOVER
 from osvc_ha.cluster import projects
@@ -18,9 +18,12 @@ from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster
 
-from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, relay, supply
+from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_relay_heartbeat, supply
 from .memory import find_shortages
 from .profiles import Names
+
+# The cause, and the remedy.
+Risk = Tuple[str, str]
 
 LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
@@ -73,9 +76,11 @@ class Finding(NamedTuple):
     @property
     def sentence(self) -> str:
         """Who suffers, from which fault, and why."""
-        more = f" and {len(self.services) - MOST_NAMED} more" if len(self.services) > MOST_NAMED else ""
+        who = ", ".join(self.services[:MOST_NAMED]) or "the cluster"
+        if len(self.services) > MOST_NAMED:
+            who += f" and {len(self.services) - MOST_NAMED} more"
         fault = f" without {' or '.join(self.faults)}" if self.faults else ""
-        return f"{', '.join(self.services[:MOST_NAMED]) or 'the cluster'}{more}{fault}: {self.cause}"
+        return f"{who}{fault}: {self.cause}"
 
 
 class Report(NamedTuple):
@@ -129,31 +134,36 @@ class Report(NamedTuple):
         return {"services": services, "harmed": self.harmed, "down": self.down, "findings": findings}
 
 
-def report_of(forecast: Forecast, without: str = "") -> Report:
+def report_of(forecast: Forecast, without: Optional[str] = None) -> Report:
     """Audit the loss of each living node and of a link; or only that of one node."""
     cluster = forecast.cluster
     faults = (without,) if without else (*cluster.alive(), LINK)
     paths = [path for path in sorted(cluster.objects) if "/svc/" in path]
-    effects = {
-        path: {fault: forecast.of_link(path) if fault == LINK else forecast.effect(path, fault) for fault in faults} for path in paths
-    }
-    found = [
+    effects = {path: {fault: _predict_effect(forecast, path, fault) for fault in faults} for path in paths}
+    harms = [
         Finding(effect.outcome, (path,), (fault,), effect.cause, effect.remedy)
         for path, row in effects.items()
         for fault, effect in row.items()
         if effect.harms
     ]
-    found.sort(key=lambda finding: -OUTCOMES.index(finding.outcome))
-    found[:0] = (finding for path in paths for finding in _of_present(forecast, path, without))
+    found = [finding for path in paths for finding in _find_present_outage(forecast, path, without)]
+    found += sorted(harms, key=lambda finding: -OUTCOMES.index(finding.outcome))
     if not without:
         named = {(finding.services[0], finding.cause) for finding in found}
-        found += (Finding(RISK, (path,), (), *risk) for path in paths for risk in _risks(forecast, path) if (path, risk[0]) not in named)
-        found += _of_cluster(forecast)
-    found += _of_memory(forecast, faults)
-    return Report(faults, forecast.running, effects, (*_merged(found), *_unchecked(forecast, without)))
+        for path in paths:
+            for cause, remedy in _find_service_risks(forecast, path):
+                if (path, cause) not in named:
+                    found.append(Finding(RISK, (path,), (), cause, remedy))
+        found += _find_cluster_risks(forecast)
+    found += _find_memory_risks(forecast, faults)
+    return Report(faults, forecast.running, effects, (*_merge_findings(found), *_list_unchecked(forecast, without)))
 
 
-def _of_memory(forecast: Forecast, faults: Names) -> Iterator[Finding]:
+def _predict_effect(forecast: Forecast, path: str, fault: str) -> Effect:
+    return forecast.predict_broken_link(path) if fault == LINK else forecast.effect(path, fault)
+
+
+def _find_memory_risks(forecast: Forecast, faults: Names) -> Iterator[Finding]:
     for short in find_shortages(forecast.cluster, forecast.known.memory):
         if short.lost in faults:
             cause = f"their containers use {short.needed} MB now, and {short.heir} has {short.available} MB available"
@@ -161,17 +171,19 @@ def _of_memory(forecast: Forecast, faults: Names) -> Iterator[Finding]:
             yield Finding(RISK, short.services, (short.lost,), cause, remedy)
 
 
-def _of_present(forecast: Forecast, path: str, without: str) -> Iterator[Finding]:
-    """A node that refuses clients may be stopped all the same."""
-    now = forecast.effect(path, "")
+def _find_present_outage(forecast: Forecast, path: str, without: Optional[str]) -> Iterator[Finding]:
+    """Yield a finding for a service that does not serve every client now. A node that refuses clients may be stopped all the same."""
+    now = forecast.effect(path, None)
+    refusing = [node for node in forecast.known.refusing.get(path, ()) if node != without]
     status = f"osvc-ha status {path}"
     if not now.serves:
-        yield Finding(DOWN, (path,), (), f"already now, {now.cause}" if now.cause else "it does not serve now", now.remedy or status)
-    elif nodes := [node for node in forecast.known.refusing.get(path, ()) if node != without]:
-        yield Finding(DOWN, (path,), (), f"its clients are refused at {', '.join(nodes)}", status)
+        cause = f"already now, {now.cause}" if now.cause else "it does not serve now"
+        yield Finding(DOWN, (path,), (), cause, now.remedy or status)
+    elif refusing:
+        yield Finding(DOWN, (path,), (), f"its clients are refused at {', '.join(refusing)}", status)
 
 
-def condense(findings: Sequence[Finding]) -> Iterator[Finding]:
+def condense_findings(findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield one finding for those that differ only in their services, for people."""
     alike: Dict[Tuple[str, Names, str], List[Finding]] = {}
     for finding in findings:
@@ -180,9 +192,12 @@ def condense(findings: Sequence[Finding]) -> Iterator[Finding]:
             cause = pattern.sub(general, cause)
         alike.setdefault((finding.outcome, finding.faults, cause), []).append(finding)
     for (_, _, cause), (first, *others) in alike.items():
+        if not others:
+            yield first
+            continue
         services = tuple(dict.fromkeys(path for finding in (first, *others) for path in finding.services))
         cause = first.cause if all(other.cause == first.cause for other in others) else cause
-        yield first._replace(services=services, cause=cause, remedy=_join_remedies([first, *others])) if others else first
+        yield first._replace(services=services, cause=cause, remedy=_join_remedies([first, *others]))
 
 
 def _join_remedies(findings: Sequence[Finding]) -> str:
@@ -191,14 +206,13 @@ def _join_remedies(findings: Sequence[Finding]) -> str:
     if len(remedies) > 1 or not all(paths):
         return f"{findings[0].remedy}  # `--format json` has the remedies for the others"
     command, mark, remark = remedies.pop().partition("  # ")
-    return (
-        f"for service in {' '.join(dict.fromkeys(paths))}; do {command}; done{mark}{remark}"
-        if "$service" in command
-        else findings[0].remedy
-    )
+    if "$service" not in command:
+        return findings[0].remedy
+    return f"for service in {' '.join(dict.fromkeys(paths))}; do {command}; done{mark}{remark}"
 
 
-def _merged(findings: List[Finding]) -> Iterator[Finding]:
+def _merge_findings(findings: List[Finding]) -> Iterator[Finding]:
+    """Yield one finding for those with the same outcome, cause and remedy."""
     same: Dict[Tuple[str, str, str], List[Finding]] = {}
     for finding in findings:
         same.setdefault((finding.outcome, finding.cause, finding.remedy), []).append(finding)
@@ -208,53 +222,77 @@ def _merged(findings: List[Finding]) -> Iterator[Finding]:
         yield group[0]._replace(services=tuple(dict.fromkeys(services)), faults=tuple(dict.fromkeys(faults)))
 
 
-def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
+def _find_service_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    """Yield the weaknesses of a service that one fault alone does not turn into an outage."""
     known = forecast.known
-    cluster = forecast.cluster
     profile = known.profiles[path]
-    service = cluster.objects[path]
-    (bindings, mistakes) = forecast.bindings[path]
-    if (now := forecast.effect(path, "")).cause and now.serves:
+    now = forecast.effect(path, None)
+    if now.cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
-    yield from _of_traits(forecast, path)
+    yield from _find_trait_risks(forecast, path)
     # Redis mostly has caches and queues, and is asynchronous itself.
     databases = [store for store in forecast.list_stores(path) if "redis" not in known.profiles.get(store, profile).systems]
-    databases += (other for other in list_needs(service) if other in known.profiles and known.profiles[other].stores)
+    databases += (other for other in list_needs(forecast.cluster.objects[path]) if other in known.profiles and known.profiles[other].stores)
     if databases and (profile.copies or profile.snapshots):
         cause = f"its files follow seconds behind {databases[0]}, so after a power cut a row there may name a file that is missing"
-        yield cause, forecast.edit(path, TOGETHER)
-    for listener in (one for one in forecast.discovery.listeners if one.path == path and "application" in profile.systems):
-        if listener.bind and all(map(is_loopback, listener.bind)):
-            cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
-            yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
+        yield cause, forecast.spell_edit(path, TOGETHER)
+    if "application" in profile.systems:
+        for listener in forecast.discovery.listeners:
+            if listener.path == path and listener.bind and all(map(is_loopback, listener.bind)):
+                cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
+                yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
+    yield from _find_backup_risks(forecast, path)
+    for name in profile.uses:
+        where = "a file of Traefik, which each node needs" if "@" in name else forecast.definers.get(name, "no service")
+        yield f"its middleware {name} is defined by {where}", forecast.spell_edit(path, COPY_MIDDLEWARE)
+    yield from _find_variable_risks(forecast, path)
+    yield from _find_binding_risks(forecast, path)
+    for warning in known.warnings.get(path, ()):
+        yield warning, f"osvc-ha restart {path} --yes"
+    yield from _find_supply_risks(forecast, path)
+
+
+def _find_backup_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    cluster = forecast.cluster
+    profile = forecast.known.profiles[path]
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
     if profile.no_backups and not _is_saved_with_project(path, cluster):
-        yield "it has no scheduled backup", forecast.set(path, nightly)
+        yield "it has no scheduled backup", forecast.spell_set(path, nightly)
     if profile.no_repository:
         # `osvc-ha restart` would refuse until each follower has taken the keyword.
         apply = f"osvc-ha patroni apply-settings --service {path} --yes"
-        remedy = f"{forecast.set(path, 'env.pgbackrest_config=FILE', nightly)} && {apply}"
+        remedy = f"{forecast.spell_set(path, 'env.pgbackrest_config=FILE', nightly)} && {apply}"
         yield "it can take no backup, because pgBackRest has no repository", f"{remedy}  # FILE: docs/systems/patroni.md, Backups"
     for folder in filter(forecast.is_local, profile.local_backups):
-        yield f"each backup exists only in {folder} of the node that took it", forecast.set(path, "env.backup_command=PROGRAM")
-    for name in profile.uses:
-        where = "a file of Traefik, which each node needs" if "@" in name else forecast.definers.get(name, "no service")
-        yield f"its middleware {name} is defined by {where}", forecast.edit(path, COPY_MIDDLEWARE)
-    yield from _of_variables(forecast, path)
+        yield f"each backup exists only in {folder} of the node that took it", forecast.spell_set(path, "env.backup_command=PROGRAM")
+
+
+def _find_binding_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    cluster = forecast.cluster
+    bindings, mistakes = forecast.bindings[path]
     refusals = (refusal for binding in bindings if binding.store in cluster.objects for refusal in forbidden(binding, cluster))
-    yield from ((mistake, forecast.edit(path, "correct the binding")) for mistake in (*mistakes, *refusals))
-    if bindings and not {"application", "network"} & {*profile.systems} and known.whole:
-        yield "nothing acts on its bindings", forecast.edit(path, TRAITS["unwatched"][1])
-    yield from ((warning, f"osvc-ha restart {path} --yes") for warning in known.warnings.get(path, ()))
-    for need in profile.needs if known.lacks else ():
-        lacking = [node for node in service.scope if need in known.lacks.get(node, ())]
-        source = next((node for node in service.scope if node in known.lacks and node not in lacking), "NODE")
-        yield from ((f"{node} lacks the {need}", supply(need, source, node, cluster)) for node in lacking)
-    for need in filter(forecast.is_built, profile.needs):
-        yield f"the {need} is only built, so a new node cannot fetch it", forecast.edit(path, "name an image from a registry")
+    for mistake in (*mistakes, *refusals):
+        yield mistake, forecast.spell_edit(path, "correct the binding")
+    is_watched = not {"application", "network"}.isdisjoint(forecast.known.profiles[path].systems)
+    if bindings and not is_watched and forecast.known.whole:
+        yield "nothing acts on its bindings", forecast.spell_edit(path, TRAITS["unwatched"][1])
 
 
-def _of_traits(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
+def _find_supply_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    """Yield the files, networks and images that a node lacks, and the images that a new node could not get."""
+    known = forecast.known
+    needs = known.profiles[path].needs
+    examined = [node for node in forecast.cluster.objects[path].scope if node in known.lacks]
+    for need in needs:
+        lacking = [node for node in examined if need in known.lacks[node]]
+        source = next((node for node in examined if node not in lacking), "NODE")
+        for node in lacking:
+            yield f"{node} lacks the {need}", supply(need, source, node, forecast.cluster)
+    for need in filter(forecast.is_built, needs):
+        yield f"the {need} is only built, so a new node cannot fetch it", forecast.spell_edit(path, "name an image from a registry")
+
+
+def _find_trait_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
     profile = forecast.known.profiles[path]
     if {*forecast.running[path]} >= {*forecast.cluster.alive()}:
         # Each node's engine has an instance of its own.
@@ -264,13 +302,13 @@ def _of_traits(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     for trait, (cause, change) in TRAITS.items():
         for entry in getattr(profile, trait):
             if trait in KEYWORDS:
-                yield cause.format(entry), forecast.set_or_edit(path, KEYWORDS[trait].format(entry), change.format(entry))
+                yield cause.format(entry), forecast.spell_set_or_edit(path, KEYWORDS[trait].format(entry), change.format(entry))
             else:
-                yield cause.format(entry), forecast.edit(path, change.format(entry))
+                yield cause.format(entry), forecast.spell_edit(path, change.format(entry))
 
 
-def _of_variables(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
-    """An empty object gives no variable either, so its keys count too. A start writes the objects of the bindings."""
+def _find_variable_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    """Yield the objects and keys that a service's variables come from, and that are missing. A start writes those of the bindings."""
     known = forecast.known
     agent = forecast.cluster.agent
     if known.objects is None:
@@ -291,7 +329,7 @@ def _spell_new_key(agent: str, name: str, key: str) -> str:
 
 
 def _can_save_project(project: str, cluster: Cluster) -> bool:
-    """A store from the nodes' packages has backups of its own."""
+    """Can a project's backup take all its stores? A store from the nodes' packages has backups of its own."""
     return all(cluster.objects[path].env.get("image") for path in projects.list_stores(project, cluster))
 
 
@@ -300,8 +338,10 @@ def _is_saved_with_project(path: str, cluster: Cluster) -> bool:
     return path in projects.list_stores(project, cluster) and _can_save_project(project, cluster)
 
 
-def _of_projects(cluster: Cluster) -> Iterator[Finding]:
-    for project in (name for name in projects.list_projects(cluster) if _can_save_project(name, cluster)):
+def _find_project_risks(cluster: Cluster) -> Iterator[Finding]:
+    for project in projects.list_projects(cluster):
+        if not _can_save_project(project, cluster):
+            continue
         scheduler = cluster.objects.get(projects.locate_scheduler(project))
         if not scheduler or not schedule_of(scheduler):
             yield Finding(RISK, (), (), f"the project {project} has no scheduled backup", f"osvc-ha backup {project} --schedule nightly")
@@ -310,40 +350,43 @@ def _of_projects(cluster: Cluster) -> Iterator[Finding]:
             yield Finding(RISK, (), (), f"the backups of {project} are only on the nodes, and are lost with them", remedy)
 
 
-def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
+def _find_cluster_risks(forecast: Forecast) -> Iterator[Finding]:
     cluster = forecast.cluster
     known = forecast.known
-    yield from _of_projects(cluster)
+    yield from _find_project_risks(cluster)
     for problem in (*forecast.discovery.problems, *clashes(cluster, forecast.discovery.listeners)):
-        yield Finding(RISK, (problem.path,), (), problem.message, forecast.edit(problem.path, "correct the label or the published port"))
-    if any(map(forecast.may_run_twice, cluster.objects.values())):
-        yield Finding(RISK, (), (LINK,), "a node that misses another one may start its failover services a second time", relay(cluster))
-    if not cluster.quorum_enabled and len(cluster.nodes) > 2:
         yield Finding(
-            RISK, (), (), "a node that is cut off keeps its services running", spelled(cluster.agent, "cluster_set", "cluster.quorum=true")
+            RISK, (problem.path,), (), problem.message, forecast.spell_edit(problem.path, "correct the label or the published port")
         )
-    if (
-        known.takeover > SLOW_TAKEOVER.get(cluster.agent, SLOW_TAKEOVER["3"])
-        and not known.arbitrators
-        and any("application" in profile.systems for profile in known.profiles.values())
-    ):
+    if any(map(forecast.may_run_twice, cluster.objects.values())):
+        yield Finding(
+            RISK,
+            (),
+            (LINK,),
+            "a node that misses another one may start its failover services a second time",
+            spell_relay_heartbeat(cluster),
+        )
+    if not cluster.quorum_enabled and len(cluster.nodes) > 2:
+        remedy = spelled(cluster.agent, "cluster_set", "cluster.quorum=true")
+        yield Finding(RISK, (), (), "a node that is cut off keeps its services running", remedy)
+    systems = {system for profile in known.profiles.values() for system in profile.systems}
+    is_slow = known.takeover > SLOW_TAKEOVER.get(cluster.agent, SLOW_TAKEOVER["3"])
+    if is_slow and not known.arbitrators and "application" in systems:
         yield Finding(RISK, (), (), f"the agents wait {known.takeover} s before they move an application", "osvc-ha doctor --fix --yes")
-    if any(profile.names for profile in known.profiles.values()) and not any(
-        "dns" in profile.systems for profile in known.profiles.values()
-    ):
+    if any(profile.names for profile in known.profiles.values()) and "dns" not in systems:
         yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", NEW_DNS)
 
 
-def _unchecked(forecast: Forecast, without: str) -> Iterator[Finding]:
+def _list_unchecked(forecast: Forecast, without: Optional[str]) -> Iterator[Finding]:
     cluster = forecast.cluster
     known = forecast.known
+    unread = tuple(path for path, service in cluster.objects.items() if not service.config and cluster.local not in service.scope)
     if not known.whole:
         yield Finding(UNCHECKED, (), (), "this snapshot has only a part of each config", "osvc-ha snapshot  # with this version, on a node")
-    if unread := tuple(
-        path for path, service in cluster.objects.items() if known.whole and not service.config and cluster.local not in service.scope
-    ):
+    elif unread:
         yield Finding(UNCHECKED, unread, (), f"{cluster.local} has not got the config", "osvc-ha doctor")
     needing = {node for path, profile in known.profiles.items() if profile.needs for node in cluster.objects[path].scope}
-    if nodes := [node for node in cluster.alive() if node in needing and node not in known.lacks and node != without]:
-        cause = f"the files, networks and images of {', '.join(nodes)} were not examined"
+    unexamined = [node for node in cluster.alive() if node in needing and node not in known.lacks and node != without]
+    if unexamined:
+        cause = f"the files, networks and images of {', '.join(unexamined)} were not examined"
         yield Finding(UNCHECKED, (), (), cause, "osvc-ha audit  # on a node that reaches them by ssh")

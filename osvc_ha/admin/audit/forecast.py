@@ -12,7 +12,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.types import Cluster, Object, filled
 
-from .knowledge import Knowledge, node_in, nodes_by_host
+from .knowledge import Knowledge, find_node_in, map_hosts_to_nodes
 from .profiles import GROUPS, Names, is_silence_off
 
 GOES_ON = "goes on"
@@ -49,12 +49,14 @@ class Effect(NamedTuple):
         return self.outcome in (STOPS, LOSES)
 
     def __str__(self) -> str:
-        return (
-            f"{self.outcome}, {'waits ' * (self.outcome == GOES_ON)}{self.seconds} s" if self.seconds and not self.harms else self.outcome
-        )
+        if not self.seconds or self.harms:
+            return self.outcome
+        if self.outcome == GOES_ON:
+            return f"{self.outcome}, waits {self.seconds} s"
+        return f"{self.outcome}, {self.seconds} s"
 
 
-def _stops(cause: str, remedy: str) -> Effect:
+def _make_stop(cause: str, remedy: str) -> Effect:
     return Effect(STOPS, cause=cause, remedy=remedy)
 
 
@@ -68,41 +70,41 @@ class Forecast:
         self.discovery = discover(cluster)
         self.bindings = {path: bindings_of(service) for path, service in cluster.objects.items()}
         self.listening = {listener.path for listener in self.discovery.listeners}
-        self.ingresses = self._with("haproxy")
-        self._traefiks = self._with("traefik")
+        self.ingresses = self._list_services_with("haproxy")
+        self._traefiks = self._list_services_with("traefik")
         self._alive = frozenset(cluster.alive())
-        self._hosts = nodes_by_host(cluster)
+        self._hosts = map_hosts_to_nodes(cluster)
         self._mounts = tuple(f"{mount.rstrip('/')}/" for profile in known.profiles.values() for mount in profile.mounts)
         self.definers = {name: path for path, profile in known.profiles.items() for name in profile.defines}
         self._named = {name: path for path, profile in known.profiles.items() for name in profile.names}
         self.running = {path: tuple(node for node in service.placed() if node in self._alive) for path, service in cluster.objects.items()}
-        self._effects: Dict[Tuple[str, str], Effect] = {}
+        self._effects: Dict[Tuple[str, Optional[str]], Effect] = {}
 
-    def _with(self, system: str) -> Names:
+    def _list_services_with(self, system: str) -> Names:
         return tuple(path for path, profile in self.known.profiles.items() if system in profile.systems)
 
-    def set(self, path: str, *values: str) -> str:
+    def spell_set(self, path: str, *values: str) -> str:
         """Return the command that sets keywords of a service."""
         return spelled(self.cluster.agent, "service_set", *values, path=path)
 
-    def spread(self, path: str) -> str:
+    def spell_spread(self, path: str) -> str:
         """Return the commands that put a service on all nodes.
 
         The agents start no instance that is not provisioned. That order starts the first node's, so a failover service keeps its own first.
         """
         own_first = " ".join(dict.fromkeys((*self.running[path], *self.cluster.nodes)))
         nodes = "{clusternodes}" if self.cluster.objects[path].topology == "flex" else own_first
-        return f"{self.set(path, f'nodes={nodes}')} && om {path} provision"
+        return f"{self.spell_set(path, f'nodes={nodes}')} && om {path} provision"
 
     def is_imported(self, path: str) -> bool:
         """Does an import from Compose write the service's config?"""
         return path in self.cluster.objects and PROJECT in self.cluster.objects[path].env
 
-    def set_or_edit(self, path: str, value: str, change: str) -> str:
+    def spell_set_or_edit(self, path: str, value: str, change: str) -> str:
         """Return the command that sets a keyword. An imported service needs the change in its project instead."""
-        return self.edit(path, change) if self.is_imported(path) else self.set(path, value)
+        return self.spell_edit(path, change) if self.is_imported(path) else self.spell_set(path, value)
 
-    def edit(self, path: str, change: str) -> str:
+    def spell_edit(self, path: str, change: str) -> str:
         """Return the command that opens a service's config, with the change to make there. The next import would undo such a change."""
         if self.is_imported(path):
             return f"osvc-ha import compose --deploy  # after this change of the project: {change}"
@@ -112,19 +114,24 @@ class Forecast:
         """Is a folder outside of every volume?"""
         return not f"{folder}/".startswith(self._mounts)
 
-    def group_of(self, path: str) -> str:
-        """Return the system of a service whose members elect a leader; "" for any other service."""
-        return next((system for system in self.known.profiles[path].systems if system in GROUPS), "")
+    def _find_group_system(self, path: str) -> Optional[str]:
+        """Return the system of a service whose members elect a leader; None for any other service."""
+        return next((system for system in self.known.profiles[path].systems if system in GROUPS), None)
+
+    def _list_bound_stores(self, path: str) -> Names:
+        """Return the stores of a service's bindings. A network has none, because it serves its other members without a store."""
+        if "network" in self.known.profiles[path].systems:
+            return ()
+        bindings, _ = self.bindings[path]
+        return tuple(binding.store for binding in bindings)
 
     def list_stores(self, path: str) -> Names:
         """Return the stores that an application reaches through its node's ingress."""
-        bound = () if "network" in self.known.profiles[path].systems else (binding.store for binding in self.bindings[path][0])
-        return (
-            *bound,
-            *(other for other in list_needs(self.cluster.objects[path]) if other in self.known.profiles and self.group_of(other)),
-        )
+        needs = list_needs(self.cluster.objects[path])
+        groups = (other for other in needs if other in self.known.profiles and self._find_group_system(other))
+        return (*self._list_bound_stores(path), *groups)
 
-    def lacking(self, path: str, node: str) -> Names:
+    def _list_lacking(self, path: str, node: str) -> Names:
         """Return what keeps a service from starting on a node. An engine fetches an image that a registry has."""
         lacks = self.known.lacks.get(node, ())
         return tuple(need for need in self.known.profiles[path].needs if need in lacks and (" image " not in need or self.is_built(need)))
@@ -133,40 +140,47 @@ class Forecast:
         """Is this an image that no registry has, by its name or by a node that has it?"""
         return " image localhost/" in need or any(f"origin {need}" in lacks for lacks in self.known.lacks.values())
 
-    def effect(self, path: str, lost: str) -> Effect:
-        """Return what becomes of a service, and of its clients. lost: "" for the state of now."""
+    def effect(self, path: str, lost: Optional[str]) -> Effect:
+        """Return what becomes of a service, and of its clients. lost: None for the state of now."""
         if (path, lost) not in self._effects:
             # Services may depend on each other in a circle.
             self._effects[path, lost] = Effect(GOES_ON, self.running.get(path, ()))
-            self._effects[path, lost] = self._judge(path, lost)
+            self._effects[path, lost] = self._predict_effect(path, lost)
         return self._effects[path, lost]
 
-    def _judge(self, path: str, lost: str) -> Effect:
-        if not self.running.get(path) or self._serves_nobody(path) or (lost and not self.effect(path, "").serves):
+    def _predict_effect(self, path: str, lost: Optional[str]) -> Effect:
+        if not self.running.get(path) or self._serves_nobody(path):
+            return Effect(DOWN)
+        if lost and not self.effect(path, None).serves:
             return Effect(DOWN)
         service = self.cluster.objects[path]
-        own = self._quorum(lost) or self._own(service, lost)
-        for other in self._dependencies(path, own.nodes, lost) if own.serves else ():
+        own = self._predict_quorum_loss(lost) or self._predict_instances(service, lost)
+        if not own.serves:
+            return own
+        for other in self._predict_dependencies(path, own.nodes, lost):
             if not other.serves:
                 return other
-            own = (other if other.harms else own)._replace(nodes=own.nodes, seconds=max(own.seconds, other.seconds))
+            worse = other if other.harms else own
+            own = worse._replace(nodes=own.nodes, seconds=max(own.seconds, other.seconds))
         return own
 
     def _serves_nobody(self, path: str) -> bool:
         asked = {node for node in self._alive if not self.cluster.node(node).frozen}
         return path in self.known.down or (path in self.known.refusing and asked <= {*self.known.refusing[path]})
 
-    def _quorum(self, lost: str) -> Optional[Effect]:
+    def _predict_quorum_loss(self, lost: Optional[str]) -> Optional[Effect]:
+        """Return the stop of all services if the other nodes lose their quorum; None if they keep it."""
         left = len(self._alive) - 1 + self.known.arbitrators
         votes = len(self.cluster.nodes) + self.known.arbitrators
         if self.cluster.quorum_enabled and lost in self._alive and 2 * left <= votes:
-            return _stops(f"only {left} of the cluster's {votes} votes are left, so the other nodes stop themselves", "osvc-ha doctor")
+            return _make_stop(f"only {left} of the cluster's {votes} votes are left, so the other nodes stop themselves", "osvc-ha doctor")
         return None
 
-    def _own(self, service: Object, lost: str) -> Effect:
+    def _predict_instances(self, service: Object, lost: Optional[str]) -> Effect:
+        """Return what becomes of a service's own instances, whatever it depends on."""
         path = service.path
         running = self.running[service.path]
-        if lost not in running:
+        if lost is None or lost not in running:
             return Effect(GOES_ON, running)
         left = tuple(node for node in running if node != lost)
         if len(service.scope) == 1:
@@ -174,14 +188,15 @@ class Forecast:
             # More nodes alone would turn an outage into a loss.
             has_data = profile.stores or any(map(self.is_local, profile.folders))
             if self.is_imported(path):
-                return _stops(f"its only node is {lost}", "osvc-ha import compose  # says what keeps it there")
-            remedy = self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else self.spread(path)
-            return _stops(f"its only node is {lost}", remedy)
-        if system := self.group_of(path):
-            return self._group(service, system, left, lost)
-        return Effect(GOES_ON, left) if left else self._failover(service, lost)
+                return _make_stop(f"its only node is {lost}", "osvc-ha import compose  # says what keeps it there")
+            remedy = self.spell_edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else self.spell_spread(path)
+            return _make_stop(f"its only node is {lost}", remedy)
+        system = self._find_group_system(path)
+        if system:
+            return self._predict_election(service, system, left, lost)
+        return Effect(GOES_ON, left) if left else self._predict_failover(service, lost)
 
-    def _group(self, service: Object, system: str, left: Names, lost: str) -> Effect:
+    def _predict_election(self, service: Object, system: str, left: Names, lost: str) -> Effect:
         path = service.path
         profile = self.known.profiles[service.path]
         size = len(service.scope)
@@ -189,57 +204,64 @@ class Forecast:
         leader = self.known.leaders.get(path, lost)
         ready = [node for node in left if service.instances[node].avail == "up" and not service.instances[node].leaving]
         alone = system == "patroni" or (system == "redis" and size == 2 and leader != lost)
-        if len(ready) < (1 if alone else size // 2 + 1):
-            remedy = self.spread(path) if size < 3 else f"osvc-ha status {path}"
-            return _stops(f"only {len(ready)} of its {size} members would be ready, which is too few", remedy)
+        least = 1 if alone else size // 2 + 1
+        if len(ready) < least:
+            remedy = self.spell_spread(path) if size < 3 else f"osvc-ha status {path}"
+            return _make_stop(f"only {len(ready)} of its {size} members would be ready, which is too few", remedy)
         for etcd in profile.etcd:
-            if not (theirs := self._needing(etcd, lost)).serves:
+            theirs = self._predict_need(etcd, lost)
+            if not theirs.serves:
                 return theirs
         if leader != lost:
             return Effect(GOES_ON, left)
         # The profile in an older snapshot lacks the trait. Without synchronous commits, `auto` means off.
         off_in_env = "node_silence" in service.env and is_silence_off(system, service.env["node_silence"])
-        seconds = GROUPS[system][bool(profile.no_silence or profile.asynchronous or off_in_env)]
+        with_silence, without_silence = GROUPS[system]
+        seconds = without_silence if profile.no_silence or profile.asynchronous or off_in_env else with_silence
         if profile.asynchronous and not self._planned:
-            return Effect(
-                LOSES, left, seconds, "its leader confirms commits before a replica has them", self.set(path, "env.synchronous=true")
-            )
+            remedy = self.spell_set(path, "env.synchronous=true")
+            return Effect(LOSES, left, seconds, "its leader confirms commits before a replica has them", remedy)
         return Effect(MOVES, left, seconds)
 
-    def _failover(self, service: Object, lost: str) -> Effect:
+    def _predict_failover(self, service: Object, lost: str) -> Effect:
         path = service.path
         profile = self.known.profiles[service.path]
         if service.orchestrate != "ha":
-            return _stops(
-                f"with orchestrate={service.orchestrate or 'no'}, OpenSVC starts it nowhere else", self.set(path, "orchestrate=ha")
-            )
+            cause = f"with orchestrate={service.orchestrate or 'no'}, OpenSVC starts it nowhere else"
+            return _make_stop(cause, self.spell_set(path, "orchestrate=ha"))
         standbys = self.cluster.standbys(path)
         if not standbys:
             frozen = any(instance.frozen for instance in service.instances.values())
             remedy = spelled(self.cluster.agent, "thaw", path=path) if frozen else f"osvc-ha status {path}"
-            return _stops("each other node is down, frozen, busy, not provisioned, or has failed to start it", remedy)
-        heir = next((node for node in standbys if not self.lacking(path, node)), "")
-        if not heir:
-            need = self.lacking(path, standbys[0])[0]
-            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster))
+            return _make_stop("each other node is down, frozen, busy, not provisioned, or has failed to start it", remedy)
+        heir = next((node for node in standbys if not self._list_lacking(path, node)), None)
+        if heir is None:
+            need = self._list_lacking(path, standbys[0])[0]
+            return _make_stop(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster))
         for parent in profile.parents:
-            if not self._is_up(parent, heir, lost):
+            if not self._is_parent_up(parent, heir, lost):
                 others = " ".join(other for other in profile.parents if other != parent)
-                return _stops(f"OpenSVC waits for its parent {parent}, which is not `up` then", self.set(path, f"parents={others}"))
-        seconds = (
-            self.known.takeover + START_SECONDS + FLAG_SECONDS * bool(profile.flags and self.cluster.agent == "3" and not self._planned)
-        )
+                return _make_stop(
+                    f"OpenSVC waits for its parent {parent}, which is not `up` then", self.spell_set(path, f"parents={others}")
+                )
+        seconds = self.known.takeover + START_SECONDS
+        if profile.flags and self.cluster.agent == "3" and not self._planned:
+            seconds += FLAG_SECONDS
         if profile.stores and not profile.folders:
             return Effect(LOSES, (heir,), seconds, f"{profile.stores[0]} starts empty on another node", "osvc-ha create --help")
-        if folders := [folder for folder in profile.folders if self.is_local(folder)]:
-            remedy = f"{self.set(path, f'nodes={lost}')}  # or {TO_VOLUME}"
+        folders = [folder for folder in profile.folders if self.is_local(folder)]
+        if folders:
+            remedy = f"{self.spell_set(path, f'nodes={lost}')}  # or {TO_VOLUME}"
             return Effect(LOSES, (heir,), seconds, f"it starts on another node without its data in {', '.join(folders)}", remedy)
         if not self._planned and {*standbys} <= {*self.known.behind.get(path, ())}:
             return Effect(LOSES, (heir,), seconds, "no other node has a current copy of its folder", f"osvc-ha status {path}")
         return Effect(MOVES, (heir,), seconds)
 
-    def _is_up(self, parent: str, heir: str, lost: str) -> bool:
-        """A flex service with fewer instances than flex_min is `warn`. ``name@node`` asks about one instance."""
+    def _is_parent_up(self, parent: str, heir: str, lost: str) -> bool:
+        """Would the agents see a parent as `up`? ``name@node`` asks about one instance.
+
+        A flex service with fewer instances than flex_min is `warn`.
+        """
         path, _, node = parent.partition("@")
         left = self._alive - {lost}
         # The agents forget a service whose nodes are all lost, and do not wait for a parent that they do not know.
@@ -249,57 +271,73 @@ class Forecast:
         nodes = self.effect(path, lost).nodes
         if node:
             return node.replace("{nodename}", heir) in nodes
-        least = filled(service.config.get("DEFAULT", {}).get("flex_min", "1"), service) if service.topology == "flex" else "1"
+        if service.topology != "flex":
+            return bool(nodes)
+        least = filled(service.config.get("DEFAULT", {}).get("flex_min", "1"), service)
         return len(nodes) >= (int(least) if least.isdecimal() else len(service.scope))
 
-    def _dependencies(self, path: str, nodes: Names, lost: str) -> Iterator[Effect]:
+    def _predict_dependencies(self, path: str, nodes: Names, lost: Optional[str]) -> Iterator[Effect]:
+        """Yield the effects of what a service depends on. nodes: where it runs after the fault."""
         profile = self.known.profiles[path]
-        bindings = self.bindings[path][0]
-        # A network serves its other members without a store.
-        bindings = () if "network" in profile.systems else bindings
-        needed = [*(binding.store for binding in bindings), *list_needs(self.cluster.objects[path])]
+        needed = [*self._list_bound_stores(path), *list_needs(self.cluster.objects[path])]
         has_stores = bool(self.list_stores(path))
-        for name, other in ((name, self.definers[name]) for name in profile.uses if name in self.definers):
-            if not set(nodes) & set(self.effect(other, lost).nodes):
-                yield _stops(f"its middleware {name} exists only on the node of {other}", self.edit(path, COPY_MIDDLEWARE))
+        for name in profile.uses:
+            other = self.definers.get(name)
+            if other is not None and not set(nodes) & set(self.effect(other, lost).nodes):
+                yield _make_stop(f"its middleware {name} exists only on the node of {other}", self.spell_edit(path, COPY_MIDDLEWARE))
         for host in profile.calls:
-            if lost and lost in (self._hosts.get(host), node_in(host, self.cluster)):
-                remedy = f"{self.set(path, 'env.osvc.bind.NAME=STORE')}  # and connect to NAME"
+            if lost and lost in (self._hosts.get(host), find_node_in(host, self.cluster)):
+                remedy = f"{self.spell_set(path, 'env.osvc.bind.NAME=STORE')}  # and connect to NAME"
                 if self.is_imported(path):
-                    remedy = self.edit(path, "connect to a name that no single node has")
-                yield _stops(f"it connects to {host}, which is one node", remedy)
-            needed += [self._named[host]] if host in self._named else []
+                    remedy = self.spell_edit(path, "connect to a name that no single node has")
+                yield _make_stop(f"it connects to {host}, which is one node", remedy)
+            if host in self._named:
+                needed.append(self._named[host])
         for other in needed:
-            yield self._needing(other, lost)
-        if lost and profile.names and all(node_in(name, self.cluster) == lost for name in profile.names):
-            yield _stops(f"its only name, {profile.names[0]}, points to one node", self.edit(path, "add a name without a node"))
-        for proxies, used in ((self.ingresses, has_stores or path in self.listening), (self._traefiks, profile.names)):
-            if used and proxies and path not in proxies:
-                # A binding leads through the HAProxy of the application's own node, and only that node's Traefik reaches a container.
-                local = has_stores if proxies is self.ingresses else any(" image " in need for need in profile.needs)
-                there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not local or node in nodes)
-                if not any(there):
-                    yield _stops(f"{proxies[0]} does not run where it is needed", self.spread(proxies[0]))
+            yield self._predict_need(other, lost)
+        if lost and profile.names and all(find_node_in(name, self.cluster) == lost for name in profile.names):
+            yield _make_stop(f"its only name, {profile.names[0]}, points to one node", self.spell_edit(path, "add a name without a node"))
+        # A binding leads through the HAProxy of the application's own node, and only that node's Traefik reaches a container.
+        if has_stores or path in self.listening:
+            yield from self._predict_proxies(path, self.ingresses, nodes if has_stores else None, lost)
+        if profile.names:
+            has_container = any(" image " in need for need in profile.needs)
+            yield from self._predict_proxies(path, self._traefiks, nodes if has_container else None, lost)
 
-    def _needing(self, other: str, lost: str) -> Effect:
+    def _predict_proxies(self, path: str, proxies: Names, needed_on: Optional[Names], lost: Optional[str]) -> Iterator[Effect]:
+        """Yield a stop if none of a service's proxies is left. needed_on: one of these nodes has to run it; None for any."""
+        if not proxies or path in proxies:
+            return
+        nodes = (node for proxy in proxies for node in self.effect(proxy, lost).nodes)
+        if not any(needed_on is None or node in needed_on for node in nodes):
+            yield _make_stop(f"{proxies[0]} does not run where it is needed", self.spell_spread(proxies[0]))
+
+    def _predict_need(self, other: str, lost: Optional[str]) -> Effect:
+        """Return what the fate of another service means for one that needs it."""
         theirs = self.effect(other, lost)
         cause = f"it needs {other}, which {theirs.outcome}"
         remedy = theirs.remedy or f"osvc-ha status {other}"
-        return theirs._replace(cause=cause) if theirs.serves else _stops(cause, remedy)
+        return theirs._replace(cause=cause) if theirs.serves else _make_stop(cause, remedy)
 
-    def of_link(self, path: str) -> Effect:
+    def predict_broken_link(self, path: str) -> Effect:
         """Return the worst that one broken link between two living nodes does to a service."""
-        now = self.effect(path, "")
+        now = self.effect(path, None)
         service = self.cluster.objects[path]
         if not now.serves:
             return Effect(DOWN)
-        if len(self.cluster.nodes) == 2 and (split := self._quorum(self.cluster.local)):
+        split = self._predict_quorum_loss(self.cluster.local)
+        if split and len(self.cluster.nodes) == 2:
             return split
-        for ingress in self.ingresses if path in self.listening or self.list_stores(path) else ():
-            if self.known.profiles[ingress].no_relay and len(self._alive) > 2:
-                return _stops("a node that does not reach the serving node refuses its clients", self.set(ingress, "env.relay_port=1216"))
+        uses_ingress = path in self.listening or bool(self.list_stores(path))
+        for ingress in self.ingresses:
+            if uses_ingress and self.known.profiles[ingress].no_relay and len(self._alive) > 2:
+                return _make_stop(
+                    "a node that does not reach the serving node refuses its clients", self.spell_set(ingress, "env.relay_port=1216")
+                )
         if self.may_run_twice(service) and any(map(self.is_local, self.known.profiles[path].folders)):
-            return Effect(LOSES, now.nodes, 0, "a second copy may start, and write to its own node's folders", relay(self.cluster))
+            return Effect(
+                LOSES, now.nodes, 0, "a second copy may start, and write to its own node's folders", spell_relay_heartbeat(self.cluster)
+            )
         return now
 
     def may_run_twice(self, service: Object) -> bool:
@@ -307,7 +345,7 @@ class Forecast:
         return service.topology != "flex" and service.orchestrate == "ha" and len(service.scope) > 1 and not self.known.relay
 
 
-def relay(cluster: Cluster) -> str:
+def spell_relay_heartbeat(cluster: Cluster) -> str:
     """Return the command that adds a heartbeat through a fourth machine."""
     return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
 
@@ -318,7 +356,8 @@ def supply(need: str, source: str, node: str, cluster: Cluster) -> str:
     kind, _, name = rest.partition(" ")
     # ssh does not find the key of agent 3 by itself.
     ssh = "ssh -i ~/.ssh/opensvc" if cluster.agent == "3" else "ssh"
-    at_source, at_node = ("" if one == cluster.local else f"{ssh} {one} " for one in (source, node))
+    at_source = "" if source == cluster.local else f"{ssh} {source} "
+    at_node = "" if node == cluster.local else f"{ssh} {node} "
     if first == "file":
         command = f"{at_source}tar -cP {rest} | {at_node}tar -xP"
     elif kind == "network":

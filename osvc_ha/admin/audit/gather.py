@@ -55,52 +55,61 @@ def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = Fals
     objects = tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg"))
     return cluster, known._replace(
         arbitrators=reports[cluster.local].votes[0] if cluster.local in reports else 0,
-        leaders=_leaders(cluster, reports),
+        leaders=_find_leaders(cluster, reports),
         objects=objects,
         lacking_keys=tuple(_find_lacking_keys(known, objects, host)),
-        warnings={path: (text,) for path, text in _lines(reports) if "trustedIPs" in text},
-        behind=_behind(reports),
+        warnings={path: (text,) for path, text in _list_status_lines(reports) if "trustedIPs" in text},
+        behind=_find_stale_copies(reports),
         down=tuple(path for path, service in cluster.objects.items() if service.placed() and state_of(service, cluster, reports) == DOWN),
-        **_timers(cluster, host),
+        **_read_heartbeat_fields(cluster, host),
     )
 
 
 def _find_lacking_keys(known: Knowledge, objects: Names, host: Host) -> Iterator[str]:
-    """Only the names of the keys are read. A node may know an object whose config it does not have."""
+    """Yield the ``Profile.keys`` that an existing object lacks.
+
+    Only the names of the keys are read. A node may know an object whose config it does not have.
+    """
     needed = sorted({entry for profile in known.profiles.values() for entry in profile.keys})
     for name, entries in groupby(needed, lambda entry: entry.partition(" ")[0]):
+        if name not in objects:
+            continue
         with suppress(HaError):
-            if name in objects and (config := Sec(name, host).config_of(name)):
+            config = Sec(name, host).config_of(name)
+            if config:
                 yield from (entry for entry in entries if not fnmatch.filter(config.get("data", ()), entry.partition(" ")[2]))
 
 
-def _lines(reports: Reports) -> Iterator[Tuple[str, str]]:
+def _list_status_lines(reports: Reports) -> Iterator[Tuple[str, str]]:
+    """Yield each line of each resource's status, after its service."""
     return ((path, text) for report in reports.values() for path, lines in report.lines.items() for _, text in lines)
 
 
-def _leaders(cluster: Cluster, reports: Reports) -> Dict[str, str]:
-    """Each member's status names its leader. A leader on which they disagree is unknown."""
+def _find_leaders(cluster: Cluster, reports: Reports) -> Dict[str, str]:
+    """Map each service to the leader that its members' statuses name. A leader on which they disagree is unknown."""
     named: Dict[str, Set[str]] = {}
-    for path, text in _lines(reports):
+    for path, text in _list_status_lines(reports):
         if match := LEADER.match(text):
             named.setdefault(path, set()).add(match[1])
     return {path: min(nodes) for path, nodes in named.items() if len(nodes) == 1 and min(nodes) in cluster.alive()}
 
 
-def _behind(reports: Reports) -> Dict[str, Names]:
+def _find_stale_copies(reports: Reports) -> Dict[str, Names]:
+    """Map each service to the nodes without a current copy of its folder."""
     found: Dict[str, Names] = {}
-    for path, text in _lines(reports):
+    for path, text in _list_status_lines(reports):
         if match := BEHIND.search(text):
             found[path] = (*found.get(path, ()), match[1])
     return found
 
 
-def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:
+def _read_heartbeat_fields(cluster: Cluster, host: Host) -> Mapping[str, Any]:
+    """Return the fields of Knowledge that come from the cluster's config; none if that cannot be read."""
     with suppress(HaError):
         config = Sec("", host).config_of(CLUSTER[cluster.agent])
-        own = node_section("node", host)
+        ready_seconds = parse_seconds(node_section("node", host).get("ready_period", "")) or READY_SECONDS
         return {
-            "takeover": math.ceil(longest_timeout(config, cluster.local) + (parse_seconds(own.get("ready_period", "")) or READY_SECONDS)),
+            "takeover": math.ceil(longest_timeout(config, cluster.local) + ready_seconds),
             "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),
         }
     return {}
@@ -115,12 +124,13 @@ def find_refusing(cluster: Cluster, host: Host) -> Dict[str, Names]:
     return {path: tuple(sorted(nodes)) for path, nodes in found.items()}
 
 
-def needs_of(cluster: Cluster, known: Knowledge, node: str) -> Names:
+def list_needs_on(cluster: Cluster, known: Knowledge, node: str) -> Names:
     """Return what the services need on a node."""
-    return tuple({need: None for path, profile in known.profiles.items() if node in cluster.objects[path].scope for need in profile.needs})
+    profiles = (profile for path, profile in known.profiles.items() if node in cluster.objects[path].scope)
+    return tuple(dict.fromkeys(need for profile in profiles for need in profile.needs))
 
 
-def lacking_here(needs: Names, host: Host) -> Iterator[str]:
+def find_lacking_here(needs: Names, host: Host) -> Iterator[str]:
     """Yield the needs that this node lacks, and ``origin NEED`` for an image that may be in no registry."""
     for need in needs:
         first, _, rest = need.partition(" ")

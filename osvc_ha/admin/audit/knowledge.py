@@ -10,7 +10,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ObserveError
 
 from .memory import Memory
-from .profiles import Names, Profile, profile_of
+from .profiles import Names, Profile, read_profile
 
 FIELD = "audit"
 WHERE = f"snapshot: {FIELD}"
@@ -50,16 +50,16 @@ class Knowledge(NamedTuple):
 
 def from_configs(cluster: Cluster) -> Knowledge:
     """Return what the services' configs tell. Only hosts of the cluster are kept, because any other word may be a part of a secret."""
-    profiles = {path: profile_of(service) for path, service in cluster.objects.items()}
-    ours = {*nodes_by_host(cluster), *(service.name for service in cluster.objects.values())}
+    profiles = {path: read_profile(service) for path, service in cluster.objects.items()}
+    ours = {*map_hosts_to_nodes(cluster), *(service.name for service in cluster.objects.values())}
     ours.update(name for profile in profiles.values() for name in profile.names)
     for path, profile in profiles.items():
         if profile.calls:
-            profiles[path] = profile._replace(calls=tuple(host for host in profile.calls if host in ours or node_in(host, cluster)))
+            profiles[path] = profile._replace(calls=tuple(host for host in profile.calls if host in ours or find_node_in(host, cluster)))
     return Knowledge(profiles)
 
 
-def nodes_by_host(cluster: Cluster) -> Dict[str, str]:
+def map_hosts_to_nodes(cluster: Cluster) -> Dict[str, str]:
     """Map each name and address of a node to the node."""
     hosts = (
         (host, name)
@@ -69,41 +69,45 @@ def nodes_by_host(cluster: Cluster) -> Dict[str, str]:
     return {host: name for host, name in hosts if host}
 
 
-def node_in(host: str, cluster: Cluster) -> str:
-    """Return the node in ``n1.example.com`` or ``shop.n1.example.com``; "" without one."""
-    return next((label for label in host.split(".")[:2] if label in cluster.nodes), "")
+def find_node_in(host: str, cluster: Cluster) -> Optional[str]:
+    """Return the node in ``n1.example.com`` or ``shop.n1.example.com``; None without one."""
+    return next((label for label in host.split(".")[:2] if label in cluster.nodes), None)
 
 
 def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
-    """Read that field. An older snapshot has none, and only a part of each config. ObserveError for a field of a wrong type."""
+    """Read the audit's field of a snapshot. ObserveError for a value of a wrong type.
+
+    An older snapshot has none, and only a part of each config.
+    """
     known = some(document, "snapshot: ", FIELD)
     if not known:
         return from_configs(cluster)._replace(whole=False)
 
-    def lists(entries: Mapping[str, Any], where: str) -> Dict[str, Names]:
+    def read_lists(entries: Mapping[str, Any], where: str) -> Dict[str, Names]:
         return {key: names_at(entries, f"{WHERE}.{where}", key) for key in entries}
 
-    def profile(path: str) -> Profile:
+    def read_traits(path: str) -> Profile:
         traits = some(some(known, WHERE, "profiles"), f"{WHERE}.profiles", path)
-        return Profile(**lists({name: found for name, found in traits.items() if name in Profile._fields}, f"profiles.{path}"))
+        return Profile(**read_lists({name: found for name, found in traits.items() if name in Profile._fields}, f"profiles.{path}"))
 
-    def number(name: str) -> int:
-        if not isinstance(value := known.get(name), (int, float)) or not 0 <= value < 1e9:
+    def read_number(name: str) -> int:
+        value = known.get(name)
+        if not isinstance(value, (int, float)) or not 0 <= value < 1e9:
             raise ObserveError(f"{WHERE}.{name} should be a number from 0")
         return int(value)
 
     return Knowledge(
-        profiles={path: profile(path) for path in cluster.objects},
-        takeover=number("takeover"),
+        profiles={path: read_traits(path) for path in cluster.objects},
+        takeover=read_number("takeover"),
         relay=known.get("relay") is True,
-        arbitrators=number("arbitrators"),
+        arbitrators=read_number("arbitrators"),
         leaders=strings(some(known, WHERE, "leaders")),
         objects=None if known.get("objects") is None else names_at(known, WHERE, "objects"),
-        warnings=lists(some(known, WHERE, "warnings"), "warnings"),
-        lacks=lists(some(known, WHERE, "lacks"), "lacks"),
-        behind=lists(some(known, WHERE, "behind"), "behind"),
+        warnings=read_lists(some(known, WHERE, "warnings"), "warnings"),
+        lacks=read_lists(some(known, WHERE, "lacks"), "lacks"),
+        behind=read_lists(some(known, WHERE, "behind"), "behind"),
         down=names_at(known, WHERE, "down") if known.get("down") else (),
-        refusing=lists(some(known, WHERE, "refusing"), "refusing"),
+        refusing=read_lists(some(known, WHERE, "refusing"), "refusing"),
         lacking_keys=names_at(known, WHERE, "lacking_keys") if known.get("lacking_keys") else (),
         whole=known.get("whole") is True,
     )

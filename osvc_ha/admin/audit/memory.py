@@ -29,7 +29,10 @@ def find_shortages(cluster: Cluster, memory: Memory) -> Iterator[Shortage]:
         moving: Dict[str, List[str]] = {}
         for path in sorted(used.keys() & cluster.objects.keys()):
             service = cluster.object(path)
-            if service.topology != "flex" and service.orchestrate == "ha" and (standbys := cluster.standbys(path)):
+            if service.topology == "flex" or service.orchestrate != "ha":
+                continue
+            standbys = cluster.standbys(path)
+            if standbys:
                 moving.setdefault(standbys[0], []).append(path)
         for heir, paths in sorted(moving.items()):
             needed = sum(used[path] for path in paths)

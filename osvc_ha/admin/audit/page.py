@@ -27,27 +27,29 @@ code { display: block; margin-top: .3em; padding: .3em .6em; background: #f3f4f6
 """
 
 
-def page_of(report: Report, name: str) -> str:
+def render_page(report: Report, name: str) -> str:
     """Return the page. name: the cluster's."""
     title = escape(f"Audit of the cluster {name}")
     head = f'<meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>{title}</title><style>{STYLE}</style>'
     body = (
         f"<h1>{title}</h1><p>{escape(report.summary[0].upper() + report.summary[1:])}.</p>",
-        *_picture(report),
-        *_findings(report),
-        *_table(report),
+        *_render_nodes(report),
+        *_render_findings(report),
+        *_render_table(report),
     )
     return "\n".join(('<!doctype html><html lang="en">', head, *body, "</html>\n"))
 
 
-def _class(outcome: str) -> str:
+def _name_css_class(outcome: str) -> str:
     return outcome.partition(" ")[0]
 
 
-def _picture(report: Report) -> Iterator[str]:
+def _render_nodes(report: Report) -> Iterator[str]:
     yield "<h2>When this node fails</h2><p>Each box is a node with its services. A dashed one runs elsewhere, and needs the node.</p>"
     yield '<div class="nodes">'
-    for node in (fault for fault in report.faults if fault != LINK):
+    for node in report.faults:
+        if node == LINK:
+            continue
         touched = [
             (path, row[node])
             for path, row in report.effects.items()
@@ -58,22 +60,23 @@ def _picture(report: Report) -> Iterator[str]:
         for path, effect in touched[:MOST_DRAWN]:
             to = f" → {escape(effect.nodes[0])}" if report.running[path] == (node,) and effect.nodes else ""
             elsewhere = " elsewhere" if node not in report.running[path] else ""
-            yield f'<p class="{_class(effect.outcome)}{elsewhere}"><span>{escape(path)}</span><span>{effect}{to}</span></p>'
-        yield f"<p>and {len(touched) - MOST_DRAWN} more</p></div>" if len(touched) > MOST_DRAWN else "</div>"
+            yield f'<p class="{_name_css_class(effect.outcome)}{elsewhere}"><span>{escape(path)}</span><span>{effect}{to}</span></p>'
+        more = f"<p>and {len(touched) - MOST_DRAWN} more</p>" if len(touched) > MOST_DRAWN else ""
+        yield f"{more}</div>"
     yield "</div>"
 
 
-def _findings(report: Report) -> Iterator[str]:
+def _render_findings(report: Report) -> Iterator[str]:
     yield f"<h2>Findings: {len(report.findings)}</h2><ol>"
     for finding in report.findings:
-        yield f'<li><b class="{_class(finding.outcome)}">{finding.outcome}</b> {escape(finding.sentence)}'
+        yield f'<li><b class="{_name_css_class(finding.outcome)}">{finding.outcome}</b> {escape(finding.sentence)}'
         yield f"<code>{escape(finding.remedy)}</code></li>"
     yield "</ol>"
 
 
-def _table(report: Report) -> Iterator[str]:
+def _render_table(report: Report) -> Iterator[str]:
     yield '<h2>Every service and fault</h2><div class="wide"><table>'
     yield "<tr><th>service" + "".join(f"<th>without {escape(fault)}" for fault in report.faults)
     for path, row in report.effects.items():
-        yield f"<tr><th>{escape(path)}" + "".join(f'<td class="{_class(effect.outcome)}">{effect}' for effect in row.values())
+        yield f"<tr><th>{escape(path)}" + "".join(f'<td class="{_name_css_class(effect.outcome)}">{effect}' for effect in row.values())
     yield "</table></div>"

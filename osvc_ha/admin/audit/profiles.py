@@ -35,6 +35,7 @@ VOLATILE = ("/run/", "/var/run/", "/tmp/", "/dev/", "/proc/", "/sys/")  # noqa: 
 OURS = "/run/osvc_ha/"
 # The only host of a URL or of a variable. A list of hosts is no single point of failure.
 CALLED = re.compile(r"(?:://(?:[^/@\s]{0,200}@)?|(?:HOST|SERVER|ADDR)\w{0,20}=)([\w.-]+)(?::\d+)?(?![\w.:,-])")
+TRAEFIK_LABEL = re.compile(r"traefik\.http\.(routers|middlewares)\.([^.]+)\.(.+)", re.IGNORECASE)
 HOST_RULE = re.compile(r"Host\(`([^`]+)`\)")
 # Keywords of our resources that name a file which a person has to put on each node.
 FILES = ("tls_ca", "tls_cert", "tls_key", "tls_cert_key", "token_file", "tsig_key_file", "pgbackrest_config", "settings")
@@ -88,34 +89,33 @@ class Profile(NamedTuple):
     """The keys that its variables come from, as ``OBJECT KEY``. A key may be a pattern."""
 
 
-def profile_of(service: Object) -> Profile:
+def read_profile(service: Object) -> Profile:
     """Read a service's config."""
     found: Dict[str, Dict[str, None]] = {}
-    for trait, name in _traits(service):
+    for trait, name in _find_traits(service):
         found.setdefault(trait, {})[name] = None
     profile = Profile(**{trait: tuple(names) for trait, names in found.items()})
     return profile._replace(uses=tuple(name for name in profile.uses if name not in profile.defines))
 
 
-def _traits(service: Object) -> Traits:
+def _find_traits(service: Object) -> Traits:
     sections = {rid: keys for rid, keys in service.config.items() if "#" in rid and not is_on(service, keys, "disable")}
     named = ((rid, SYSTEM.search(f"{keys.get('type', '')} {keys.get('start', '')}")) for rid, keys in sections.items())
     systems = {rid: match[1] or match[2] for rid, match in named if match}
-    yield from (
-        ("parents", beside(service.path, name)) for name in filled(service.config.get("DEFAULT", {}).get("parents", ""), service).split()
-    )
-    yield from _labels({key: filled(value, service) for key, value in service.env.items() if key.startswith("traefik.")})
+    for name in filled(service.config.get("DEFAULT", {}).get("parents", ""), service).split():
+        yield "parents", beside(service.path, name)
+    yield from _find_label_traits({key: filled(value, service) for key, value in service.env.items() if key.startswith("traefik.")})
     for rid, written in sections.items():
         if rid in systems:
-            yield from _ours(service, rid, systems[rid])
+            yield from _find_system_traits(service, rid, systems[rid])
         elif not {*GROUPS, "traefikd"} & {*systems.values()}:
             keys = {key: filled(value, service) if "{" in value else value for key, value in written.items()}
-            yield from _any_resource(service, rid, keys)
+            yield from _find_resource_traits(service, rid, keys)
             if rid.startswith(RESOURCE_PREFIX):
-                yield from _container(service, rid, keys, "application" in systems.values())
+                yield from _find_container_traits(service, rid, keys, "application" in systems.values())
 
 
-def _ours(service: Object, rid: str, system: str) -> Traits:
+def _find_system_traits(service: Object, rid: str, system: str) -> Traits:
     def keyword(name: str) -> str:
         return next(values_of(service, system, name), "")
 
@@ -124,8 +124,11 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
     if system == "volumes" and keyword("mount"):
         yield "mounts", keyword("mount")
     if system == "folder":
-        yield "mounts", f"{keyword('directory').rstrip('/')}/data" if keyword("directory") else data_of(service.path)
-        yield SNAPSHOTS if keyword("method") == SNAPSHOTS else "copies", rid
+        directory = keyword("directory")
+        mount = f"{directory.rstrip('/')}/data" if directory else data_of(service.path)
+        yield "mounts", mount
+        method = SNAPSHOTS if keyword("method") == SNAPSHOTS else "copies"
+        yield method, rid
     if system == "patroni" and not keyword("etcd_hosts"):
         yield "etcd", beside(service.path, keyword("etcd") or "etcd")
     if system == "patroni" and not is_on(service, {"on": keyword("synchronous")}, "on", True):
@@ -146,10 +149,12 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
 
 def is_silence_off(system: str, written: str) -> bool:
     """Tell whether a value of ``node_silence`` turns it off."""
-    return not written.strip("0") if written else system in BY_SYSTEM and BY_SYSTEM[system].group.waits_by_default
+    if written:
+        return not written.strip("0")
+    return system in BY_SYSTEM and BY_SYSTEM[system].group.waits_by_default
 
 
-def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
+def _find_resource_traits(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
     if keys.get("type") == "flag":
         yield "flags", rid
     if keys.get("mnt"):
@@ -173,7 +178,7 @@ def _runs_no_server(keys: Mapping[str, str], options: Mapping[str, List[str]]) -
     return runs_only_tools(words) or any(kind.signs.runs_only_client(command) for kind in KINDS.values())
 
 
-def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool) -> Traits:
+def _find_container_traits(service: Object, rid: str, keys: Mapping[str, str], watched: bool) -> Traits:
     try:
         words = arguments(keys.get("run_args", ""))
     except ValueError:
@@ -198,18 +203,21 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
         yield "needs", f"{engine} network {network}"
     files = (*options.get("--env-file", ()), *options.get("--device", ()), *keys.get("devices", "").split())
     yield from (("needs", f"file {file.partition(':')[0]}") for file in files if not file.startswith(OURS))
-    for source, writable in _mounts(keys, options):
+    for source, writable in _list_local_mounts(keys, options):
         if source.endswith(("docker.sock", "podman.sock")):
             yield "socket", rid
         elif writable and not f"{source}/".startswith(VOLATILE):
             yield "folders", source
         elif not writable and source.startswith("/") and not source.startswith(OURS):
             yield "needs", f"file {source}"
-    yield from _labels(dict(label_args(words)))
+    yield from _find_label_traits(dict(label_args(words)))
 
 
-def _mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterator[Tuple[str, bool]]:
-    """In volume_mounts, a name is a vol object, which OpenSVC moves with the service."""
+def _list_local_mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterator[Tuple[str, bool]]:
+    """Yield the source of each mount that stays on its node, and whether it is writable.
+
+    In volume_mounts, a name is a vol object, which OpenSVC moves with the service.
+    """
     own = (mount for mount in keys.get("volume_mounts", "").split() if mount.startswith("/"))
     for mount in (*own, *options.get("-v", ()), *options.get("--volume", ())):
         source, *rest = mount.split(":")
@@ -220,9 +228,10 @@ def _mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterat
             yield source, fields.get("readonly", fields.get("ro", "false")) == "false"
 
 
-def _labels(labels: Mapping[str, str]) -> Traits:
+def _find_label_traits(labels: Mapping[str, str]) -> Traits:
     for key, value in labels.items():
-        if not (match := re.fullmatch(r"traefik\.http\.(routers|middlewares)\.([^.]+)\.(.+)", key, re.IGNORECASE)):
+        match = TRAEFIK_LABEL.fullmatch(key)
+        if not match:
             continue
         option = match[3].lower()
         if match[1].lower() == "middlewares":

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from osvc_ha.admin.audit.findings import LINK, report_of
 from osvc_ha.admin.audit.forecast import Forecast
-from osvc_ha.admin.audit.gather import lacking_here
+from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.admin.operations.folders import merged
 from osvc_ha.agents.om import sections_in
@@ -263,7 +263,7 @@ def test_a_middleware_is_lost_when_its_service_moves_to_another_node(world):
 def test_what_a_node_lacks_is_named(world, tmp_path, host):
     """A certificate exists on one node only, and so does a file of the application."""
     needs = (f"file {tmp_path}", f"file {tmp_path}/shop.ini", f"file {tmp_path}/cert.pem")
-    world.known["lacks"].update(dict.fromkeys(("n2", "n3"), tuple(lacking_here(needs, host))))
+    world.known["lacks"].update(dict.fromkeys(("n2", "n3"), tuple(find_lacking_here(needs, host))))
     world.known["warnings"] = {"prod/svc/http": ("add that to trustedIPs",)}
     world.add("http", "http-traefik", tls_cert=f"{tmp_path}/cert.pem")
     assert world.set(f"shop env.container_mounts={tmp_path}:/a:ro {tmp_path}/shop.ini:/b:ro").row()[0] == "stops"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from osvc_ha.admin.audit.profiles import profile_of
+from osvc_ha.admin.audit.profiles import read_profile
 from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.project.translate.summary import summarise
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
@@ -70,4 +70,4 @@ def test_a_job_without_a_volume_moves_and_has_no_data_to_lose(image):
     """Neither the import nor the audit takes it for a store that starts empty."""
     result = convert({"wait": {"image": image, "entrypoint": ["sh", "-c"], "command": ["until nc -z db 1; do sleep 1; done"]}})
     assert [group.moves for group in result.groups] == [True]
-    assert not profile_of(cluster_with(result).object("shop/svc/wait")).stores
+    assert not read_profile(cluster_with(result).object("shop/svc/wait")).stores

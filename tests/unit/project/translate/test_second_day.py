@@ -7,7 +7,7 @@ import pytest
 from osvc_ha.admin.audit.findings import report_of
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
-from osvc_ha.admin.audit.profiles import profile_of
+from osvc_ha.admin.audit.profiles import read_profile
 from osvc_ha.cluster.overlap import find_hindrance, spell_twin
 from osvc_ha.cluster.projects import locate_scheduler
 from osvc_ha.cluster.types import Instance, Object
@@ -66,6 +66,6 @@ def test_the_audit_asks_for_a_schedule_and_then_for_a_place_off_site(settings, a
         config = _write_scheduler("shop", settings, {"DEFAULT": {}}, cluster.agent)
         scheduler = Object(path, tuple(cluster.nodes), {node: Instance(node, "up") for node in cluster.nodes}, "flex", "ha", config)
         cluster = replace(cluster, objects={**cluster.objects, path: scheduler})
-    known = Knowledge({path: profile_of(service) for path, service in cluster.objects.items()})
+    known = Knowledge({path: read_profile(service) for path, service in cluster.objects.items()})
     remedies = [finding.remedy for finding in report_of(Forecast(cluster, known)).findings]
     assert [remedy.split()[3] for remedy in remedies if remedy.startswith("osvc-ha backup shop ")] == asked

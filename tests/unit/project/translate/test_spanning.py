@@ -8,7 +8,7 @@ import pytest
 from osvc_ha.admin.audit.findings import report_of
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
-from osvc_ha.admin.audit.profiles import profile_of
+from osvc_ha.admin.audit.profiles import read_profile
 from osvc_ha.cluster.networks import read_table
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.translate.network import choose_subnet
@@ -85,7 +85,7 @@ def test_what_needs_a_container_that_stays_is_not_said_to_fail_over():
     result = span({"web": after(api="started"), "api": {"environment": {"GPU": "gpu:9000"}}, "gpu": {"gpus": [{}]}, "blog": {}})
     assert fates(result)["web"] == fates(result)["api"] == "moves, but does not work without gpu on n1"
     cluster = cluster_with(result)
-    known = Knowledge({path: profile_of(service) for path, service in cluster.objects.items()})
+    known = Knowledge({path: read_profile(service) for path, service in cluster.objects.items()})
     assert report_of(Forecast(cluster, known), "n1").harmed == ["shop/svc/api", "shop/svc/gpu", "shop/svc/web"]
 
 
