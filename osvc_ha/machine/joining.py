@@ -11,11 +11,11 @@ import re
 from collections.abc import Sequence
 from ipaddress import IPv4Interface
 from pathlib import Path
-from typing import Any
 
 from osvc_ha.cluster.conventions import LOCALHOST
 from osvc_ha.cluster.networks import NAME, Joined, Table
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.routes import SECONDS
 from osvc_ha.planner.errors import ApplyError
 
@@ -42,12 +42,13 @@ def write_hosts_file(container: Joined, table: Table, node: str, host: Host) -> 
     host.replace(Path(container.hosts), LOCALHOST + lines + table.render_hosts(own.networks, node), 0o644)
 
 
-def adjust_container(container: Any, hosts: str, resolver: str, host: Host) -> None:
-    """Set up a running container that the engine has described. resolver: "" leaves the questions to Docker's."""
-    name = container["Config"]["Hostname"]
-    inside = ["nsenter", "--net", f"--target={container['State']['Pid']}"]
-    own = container["NetworkSettings"]["Networks"][container["HostConfig"]["NetworkMode"]]
-    address = IPv4Interface(f"{own['IPAddress']}/{own['IPPrefixLen']}")
+def adjust_container(container: ContainerDetails, hosts: str, resolver: str, host: Host) -> None:
+    """Set up a running container. resolver: "" leaves the questions to Docker's."""
+    name = container.host_name
+    inside = ["nsenter", "--net", f"--target={container.pid}"]
+    if container.network_mode not in container.addresses:
+        raise ApplyError(f"{container.name} has no address in the network {container.network_mode}; restart it")
+    address = IPv4Interface(str(container.addresses[container.network_mode]))
     _run([*inside, *f"ip route replace {address.network} dev eth0 proto kernel src {address.ip} mtu {PEER_MTU}".split()], host)
     if not resolver:
         return

@@ -5,28 +5,32 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, List
+from typing import List, Optional
+
+from osvc_ha.machine.engine.values import ContainerDetails
 
 # Beside the engine's own folder of containers, because a link cannot lead to another file system.
 FOLDER = "osvc-ha-logs"
 MOST_KEPT = 3
 
 
-def keep_log(container: Any) -> None:
-    """Link the log file of a container that Docker has described. Only the driver json-file has one."""
+def keep_log(container: Optional[ContainerDetails]) -> None:
+    """Link the log file of a container, if there is one. Only Docker's driver json-file has one."""
+    if container is None or container.log_file is None:
+        return
+    log = Path(container.log_file)
+    if log.name != f"{container.id}-json.log":
+        return
     with suppress(OSError, LookupError):
-        if (log := Path(container["LogPath"])).name != f"{container['Id']}-json.log":
-            return
         root = log.parents[2]
-        name = container["Name"].lstrip("/")
-        link = root / FOLDER / name / container["Id"]
+        link = root / FOLDER / container.name / container.id
         if log.exists() and not (link.exists() and link.samefile(log)):
             (root / FOLDER).mkdir(0o700, exist_ok=True)
             link.parent.mkdir(exist_ok=True)
             # After a rotation the link leads to an older part.
             link.unlink(missing_ok=True)
             os.link(log, link)
-            for old in list_kept_logs(root, name)[:-MOST_KEPT]:
+            for old in list_kept_logs(root, container.name)[:-MOST_KEPT]:
                 old.unlink()
 
 

@@ -13,23 +13,25 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from signal import Signals
-from typing import Protocol, Tuple
+from typing import Optional, Protocol, Tuple
 
-from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import find_image, translate_reference
 from osvc_ha.cluster.own_images import CONFINED, FIXED
 from osvc_ha.cluster.types import short_name
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine import scratch
 from osvc_ha.machine.daemon import Ended, Refused, Start, how_it_ended
+from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.logs import Logs, Matters
-from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.errors import ConfigError
 
 from .image_stores import hold_member_image
 
 SECONDS = 60.0
 # A server whose data is kept writes all of it before it ends.
 END_SECONDS = 600.0
+LAST_LINES = 50
 REMEDY = "the node process copies it from a node that has it, and /run/osvc_ha/node/node.log says why it has not"
 
 
@@ -72,13 +74,8 @@ def confine_account(config: InImage) -> Tuple[str, ...]:
 
 
 def remove_container(engine: str, name: str, host: Host) -> None:
-    """Remove a container with its volumes, and wait until its name is free. The engine refuses while it is removing one itself."""
-
-    def is_gone() -> bool:
-        return "already in progress" not in host.run([engine, "rm", "--force", "--volumes", name], SECONDS).err
-
-    if not host.wait(is_gone, SECONDS, 0.2):
-        raise ApplyError(f"{engine} has not removed the container {name} within {SECONDS:g} s; restart {engine}")
+    """Remove a container with its volumes, and wait until its name is free."""
+    open_engine(engine, host, SECONDS).discard_container(name)
 
 
 def run_container(engine: str, name: str, words: Sequence[str], host: Host) -> int:
@@ -86,11 +83,14 @@ def run_container(engine: str, name: str, words: Sequence[str], host: Host) -> i
 
     The engine never restarts it, as only OpenSVC may. It stays after its end, which keeps `docker image prune` from its image.
     """
-    remove_container(engine, name, host)
-    done = host.run([engine, "run", "--detach", f"--name={name}", "--stop-signal=SIGTERM", *words], SECONDS)
-    if done.code:
-        raise Refused(f"{engine} has not started the container {name}: {done.words.splitlines()[0]}")
-    return int(inspect(engine, "container", name, host).get("State", {}).get("Pid", 0))
+    own = open_engine(engine, host, SECONDS)
+    own.discard_container(name)
+    try:
+        own.run_detached(name, ["--stop-signal=SIGTERM", *words])
+    except EngineError as error:
+        raise Refused(f"{engine} has not started the container {name}: {error.words.splitlines()[0]}") from error
+    started = own.find_container(name)
+    return started.pid if started and started.pid else 0
 
 
 class ContainerStart(Start):
@@ -116,13 +116,25 @@ class ContainerStart(Start):
 
     def ended(self) -> Ended:
         """Return the error with what the container has printed."""
-        engine = self._config.engine
         host = self._host
-        code = host.run([engine, "wait", self._name], SECONDS).out.strip()
-        done = host.run([engine, "logs", "--tail=50", self._name], SECONDS)
-        host.replace(self._printed, done.out + done.err, 0o600)
-        how = f"{how_it_ended(int(code), host)}: " if code.isdecimal() else ""
+        engine = open_engine(self._config.engine, host, SECONDS)
+        how = ""
+        try:
+            how = f"{how_it_ended(engine.await_exit(self._name), host)}: "
+            printed = engine.read_log(self._name, LAST_LINES)
+        except EngineError as error:
+            printed = error.words
+        host.replace(self._printed, printed, 0o600)
         return Ended(f"{self._program} ended during its start: {how}{self.logs.last_words()}")
+
+
+def find_engine_trouble(engine: str, host: Host) -> Optional[str]:
+    """Return why an engine does not answer; None if it does."""
+    try:
+        open_engine(engine, host, SECONDS).ping()
+    except EngineError as error:
+        return f"engine={engine} does not answer: {error.words.splitlines()[-1]}; start it"
+    return None
 
 
 def find_image_trouble(config: InImage, host: Host) -> str:
@@ -130,8 +142,8 @@ def find_image_trouble(config: InImage, host: Host) -> str:
     engine = config.engine
     image = config.image
     found = find_image(engine, image, host)
-    if not found and (done := host.run([engine, "version"], SECONDS)).code:
-        return f"engine={engine} does not answer: {done.words.splitlines()[-1]}; start it"
+    if not found and (trouble := find_engine_trouble(engine, host)):
+        return trouble
     if not FIXED.match(image):
         here = f", which here is {found.id}" if found else ""
         return f"image={image} is a tag, which may mean another image on each node; write its id{here}"
@@ -157,7 +169,7 @@ def forget_container(config: InImage, part: str, host: Host) -> None:
 def ask_version(engine: str, image: str, program: str, options: Sequence[str], host: Host) -> Tuple[Completed, str]:
     """Run a program of an image with --version. Return the result, and its words for an error. options: what confines the container."""
     own = translate_reference(engine, image, host)
-    done = host.run([engine, "run", "--rm", "--network=none", *options, "--entrypoint=", own, program, "--version"], SECONDS)
+    done = open_engine(engine, host, SECONDS).run_isolated(own, options, [program, "--version"])
     return done, done.words.partition("\n")[0] if done.code <= 128 else how_it_ended(done.code, host)
 
 
@@ -177,8 +189,8 @@ def run_scratch_server(
     name = name_container(config, f"scratch-{os.urandom(4).hex()}")
     mounts = (f"--volume={folder}:{folder}" for folder in (home, *folders))
     scratch.lend_folder(home, config.user, True, host)
-    options = "--rm", f"--name={name}", "--network=none", "--oom-score-adj=1000", *confine_account(config), *mounts, f"--workdir={home}"
-    inside = config.engine, "run", *options, "--entrypoint=", translate_reference(config.engine, config.image, host)
+    options = f"--name={name}", "--network=none", "--oom-score-adj=1000", *confine_account(config), *mounts, f"--workdir={home}"
+    inside = open_engine(config.engine, host).spell_run(translate_reference(config.engine, config.image, host), options)
     try:
         # The engine passes SIGTERM on, and would leave the container after SIGKILL.
         with scratch.server(argv, home, ready, host, matters=matters, gentle=Signals.SIGTERM, patience=END_SECONDS, inside=inside):

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import os
-import shlex
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, NamedTuple, Tuple
+from typing import NamedTuple, Optional, Tuple
 
-from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.conventions import STARTED_FILE, locate_application
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine import ssh
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails, parse_inspection
 from osvc_ha.planner.errors import HaError
 
 # The conditions of `depends_on`.
@@ -63,24 +62,28 @@ def _examine(dependency: Dependency, cluster: Cluster, host: Host) -> str:
         has_failed = any(instance.state.endswith("failed") for instance in service.instances.values())
         return HOPELESS if has_failed and not cluster.standbys(service.path) else ABSENT
     # The container may be ready long before its service, which may even wait for the caller.
-    state, is_started = _read_state(dependency, nodes[0], cluster, host)
-    return MET if is_started and dependency.condition != HEALTHY else _judge_state(state, dependency.condition)
+    container, is_started = _read_state(dependency, nodes[0], cluster, host)
+    return MET if is_started and dependency.condition != HEALTHY else _judge_state(container, dependency.condition)
 
 
-def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> Tuple[Any, bool]:
-    """Also return whether all containers of its service have been started. One that has ended may be gone by then."""
+def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> Tuple[Optional[ContainerDetails], bool]:
+    """Return the container, and whether all containers of its service have been started. One that has ended may be gone by then."""
     mark = f"{locate_application(dependency.path)}/{STARTED_FILE}"
+    engine = open_engine(DOCKER, host)
     if node == cluster.local:
-        return inspect("docker", "container", dependency.container, host).get("State", {}), os.path.exists(mark)
-    line = shlex.join(("docker", "container", "inspect", "--format={{json .State}}", dependency.container))
-    done = host.run([*ssh_to(node), f"{line}; test -e {shlex.quote(mark)}"], ASK_SECONDS)
-    return json.loads(done.out.strip() or "{}"), done.code == 0
+        return engine.find_container(dependency.container), os.path.exists(mark)
+    # No request: a failover waits for this, and that node may have another release.
+    argv = ["sh", "-c", '"$@"; test -e "$0"', mark, *engine.spell_inspection(dependency.container)]
+    done = host.run(ssh.spell_command(node, argv), ASK_SECONDS)
+    return parse_inspection(done.out), done.code == 0
 
 
-def _judge_state(state: Any, condition: str) -> str:
-    if not state.get("Running"):
-        return MET if condition != HEALTHY and (state.get("Status"), state.get("ExitCode")) == ("exited", 0) else ABSENT
-    health = (state.get("Health") or {}).get("Status", "healthy")
+def _judge_state(container: Optional[ContainerDetails], condition: str) -> str:
+    if container is None:
+        return ABSENT
+    if not container.is_running:
+        return MET if condition != HEALTHY and container.has_succeeded else ABSENT
+    health = container.health or "healthy"
     if condition == STARTED or (condition == HEALTHY and health == "healthy"):
         return MET
     # An unhealthy container is restarted, so it counts like one that is absent.

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple, Optional
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.images import ID, Image
+from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
-from osvc_ha.plugins.image_stores import ImageStore
+from osvc_ha.plugins.image_stores import COPY_SECONDS, ImageStore
 
-SECONDS = 3600.0
 Say = Callable[[str], None]
 
 
@@ -38,9 +39,10 @@ def supply_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
     elif "@" in reference:
         # Only a pull gives an image its digest.
         if target.find_image(reference) is None:
-            done = target.attempt(target.engine, "pull", reference, seconds=SECONDS)
-            if done.code:
-                raise ApplyError(f"{target.node} cannot pull {reference}: {done.words}; let it reach the registry, or name a tag")
+            try:
+                target.pull_image(reference)
+            except EngineError as error:
+                raise ApplyError(f"{error}; let that node reach the registry, or name a tag") from error
     elif found != before:
         target.name_image(found.id, reference)
     return found
@@ -67,7 +69,8 @@ def _fetch_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
 def _pull_digest(digest: str, target: ImageStore) -> Optional[Image]:
     if found := target.find_image(digest):
         return found
-    target.attempt(target.engine, "pull", digest, seconds=SECONDS)
+    with suppress(EngineError):
+        target.pull_image(digest)
     return target.find_image(digest)
 
 
@@ -82,22 +85,22 @@ def _pull_for_architecture(wanted: Wanted, architecture: str, target: ImageStore
         if pulled and pulled.runs_on(architecture):
             return pulled
         if pulled:
-            target.attempt(target.engine, "rmi", digest)
+            target.discard_image(digest)
     raise UnsafePlan(f"{trouble}; push it for both architectures to a registry that {target.node} reaches, and pull it from there")
 
 
 def _send_image(wanted: Wanted, target: ImageStore) -> Image:
-    """It travels without a name, so the target's names stay as they are until it has been checked."""
+    """Copy an image without its name, so the target's names stay as they are until it has been checked."""
     source = wanted.source
-    save = source.spell_command((source.engine, "save", wanted.image.id))
-    load = target.spell_command((target.engine, "load"))
-    done = target.host.run(["sh", "-c", f"{shlex.join(save)} | {shlex.join(load)}"], SECONDS)
-    # The containerd store ends with 0 even if it could not unpack the image.
-    is_whole = done.code == 0 and "Error unpacking" not in done.out
+    failure = None
+    try:
+        open_engine(source.engine, source.peer.host, COPY_SECONDS).send_image(wanted.image.id, source.peer, target.peer)
+    except EngineError as error:
+        failure = error.words
     found = _find_same(wanted.image, target)
-    if found and not is_whole:
-        target.attempt(target.engine, "rmi", found.id)
-    if found is None or not is_whole:
-        cause = f"the image {wanted.reference} has not arrived on {target.node} from {source.node}: {done.words}"
-        raise ApplyError(f"{cause}; check the free space of both nodes, and ssh between them")
-    return found
+    if found and failure is None:
+        return found
+    if found:
+        target.discard_image(found.id)
+    cause = f"the image {wanted.reference} has not arrived on {target.node} from {source.node}: {failure or 'that node does not list it'}"
+    raise ApplyError(f"{cause}; check the free space of both nodes, and ssh between them")

@@ -8,9 +8,11 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Dict, List, NamedTuple, Optional, Set
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.containers import list_images
 from osvc_ha.cluster.images import ID
@@ -18,10 +20,13 @@ from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.own_images import FIXED
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, short_name
+from osvc_ha.machine.engine.client import Engine
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import DOCKER, PODMAN
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, open_store, spell_second_name
+from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, SECONDS, ImageStore, open_store, spell_second_name, uses_containerd
 
-from .image_copies import SECONDS, Wanted, supply_image
+from .image_copies import Wanted, supply_image
 
 LOG = logging.getLogger("osvc_ha.images")
 # After a change, the agent's own starts get the CPU first.
@@ -52,14 +57,14 @@ def list_needs(cluster: Cluster) -> Iterator[Need]:
         others = [node for node in cluster.alive() if node != cluster.local]
         others.sort(key=lambda node: node not in service.placed())
         for engine in values_of(service, "application", "engine", cluster.local):
-            if engine in ("docker", "podman"):
+            if engine in (DOCKER, PODMAN):
                 for reference in list_images(service, cluster.local):
                     yield Need(path, engine, reference, False, instance.up, others)
         for system in sorted(BY_SYSTEM):
             engines = values_of(service, system, "engine", cluster.local)
             for reference, engine in zip(values_of(service, system, "image", cluster.local), engines):
                 if reference:
-                    yield Need(path, engine or "docker", reference, True, instance.up, others)
+                    yield Need(path, engine or DOCKER, reference, True, instance.up, others)
 
 
 def restore_image(need: Need, here: ImageStore, others: Sequence[ImageStore]) -> None:
@@ -75,8 +80,11 @@ def restore_image(need: Need, here: ImageStore, others: Sequence[ImageStore]) ->
         supply_image(wanted, here, say)
     elif ID.match(need.reference):
         raise ApplyError("no node that answers has it; load it on one of them")
-    elif (done := here.attempt(here.engine, "pull", need.reference, seconds=SECONDS)).code:
-        raise ApplyError(f"no node that answers has it, and its pull fails: {done.words}")
+    else:
+        try:
+            here.pull_image(need.reference)
+        except EngineError as error:
+            raise ApplyError(f"no node that answers has it, and its pull fails: {error.words}") from error
     LOG.info("%s: this node has the image %s again", need.path, need.reference)
 
 
@@ -103,31 +111,33 @@ def _follow_members(need: Need, here: ImageStore, others: Sequence[ImageStore], 
 class SecondNames:
     """Keeps the images of running containers in the containerd store, by a second name."""
 
-    def __init__(self, store: ImageStore) -> None:
-        self._store = store
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
         # Name -> since when no container has run its image (Host.monotonic).
         self._unused: Dict[str, float] = {}
 
     def renew_names(self, needs: Sequence[Need]) -> None:
         """Name what runs, and take that name from what has not run for long. A store's image keeps its name, as its data needs it."""
-        store = self._store
+        engine = self._engine
         references = {need.reference for need in needs}
-        listed = store.attempt(store.engine, "images", "--format={{.Repository}}:{{.Tag}}").out.split()
+        listed = engine.list_image_names()
         used: Set[str] = set()
-        for container in store.list_running():
+        for container in engine.list_containers():
             is_member = container.name.startswith("osvc_ha.")
-            if is_member or container.reference in references:
+            if container.is_running and (is_member or container.image in references):
                 name = spell_second_name(container.image_id, MEMBER_NAME if is_member else RUNNING_NAME)
                 used.add(name)
                 if name not in listed:
                     # It fails for an image that has gone already.
-                    store.attempt(store.engine, "tag", container.image_id, name)
-        now = store.host.monotonic()
+                    with suppress(EngineError):
+                        engine.name_image(container.image_id, name)
+        now = engine.host.monotonic()
         unused = [name for name in listed if name.startswith(f"{RUNNING_NAME}:") and name not in used]
         self._unused = {name: self._unused.get(name, now) for name in unused}
         for name, since in self._unused.items():
             if now - since >= UNUSED_SECONDS:
-                store.attempt(store.engine, "rmi", name)
+                with suppress(EngineError):
+                    engine.remove_image(name)
 
 
 class ImageKeeper:
@@ -136,7 +146,7 @@ class ImageKeeper:
     def __init__(self, hosting: Hosting) -> None:
         self._hosting = hosting
         self._host = hosting.host
-        self._docker = ImageStore("docker", "this node", False, hosting.host)
+        self._docker = open_engine(DOCKER, hosting.host, SECONDS)
         self._second_names = SecondNames(self._docker)
         self._failures: Set[str] = set()
 
@@ -173,7 +183,7 @@ class ImageKeeper:
             except HaError as error:
                 failures.append(f"{need.path}: this node is not ready for a failover: it lacks the image {need.reference}: {error}")
         try:
-            if any(need.engine == "docker" for need in needs) and self._docker.uses_containerd():
+            if any(need.engine == DOCKER for need in needs) and uses_containerd(self._docker):
                 self._second_names.renew_names(needs)
         except HaError as error:
             failures.append(f"a build may delete the images of running containers: {error}")

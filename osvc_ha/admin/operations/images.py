@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from contextlib import suppress
 from typing import List, Optional
 
+from osvc_ha.agents.engines import open_engine, open_engine_for_command
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.images import ID, Image
 from osvc_ha.cluster.own_images import CONFINED
@@ -13,12 +13,12 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.containers import ask_version
-from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, open_store
+from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, keep_image, open_store, uses_containerd
 
-from .image_copies import SECONDS as SECONDS
 from .image_copies import Wanted, supply_image
 
 REGISTRY_SECONDS = 20.0
+SECONDS = 3600.0
 
 
 def open_images(engine: str, orders: Orders, node: str = "") -> ImageStore:
@@ -52,18 +52,15 @@ def find_pulled_digest(engine: str, image: Image, orders: Orders) -> Optional[st
     """Return the name by which a registry has an image; None if that is not certain."""
     if image.is_from_registry:
         return image.digests[0]
-    for digest in image.digests:
-        with suppress(ApplyError):
-            if orders.host.run([engine, "manifest", "inspect", digest], REGISTRY_SECONDS).code == 0:
-                return digest
-    return None
+    asked = open_engine(engine, orders.host, REGISTRY_SECONDS)
+    return next(filter(asked.is_in_registry, image.digests), None)
 
 
 def pull_missing_image(engine: str, image: str, orders: Orders) -> None:
     """Pull an image unless this node has it."""
     if not read_image_id(engine, image, orders):
         orders.say(f"pulling {image}")
-        orders.run([engine, "pull", image], seconds=SECONDS)
+        open_images(engine, orders).pull_image(image)
 
 
 def try_program(engine: str, image: str, keyword: str, program: str, host: Host) -> None:
@@ -79,8 +76,9 @@ def copy_image(engine: str, reference: str, nodes: Collection[str], orders: Orde
     own = here.find_image(reference)
     if own is None:
         raise ApplyError(f"{orders.local} lacks the image {reference}; pull or build it")
-    if here.uses_containerd():
-        here.keep_image(own.id, MEMBER_NAME if is_for_store else RUNNING_NAME)
+    own_engine = open_engine_for_command(engine, orders.host)
+    if uses_containerd(own_engine):
+        keep_image(own_engine, own.id, MEMBER_NAME if is_for_store else RUNNING_NAME)
     wanted = Wanted(reference, own, here, is_for_store)
     copies: List[Image] = list(of_each(lambda node: supply_image(wanted, open_images(engine, orders, node), orders.say), nodes).values())
     ids = {image.id for image in (own, *copies) if image.identity == own.identity}

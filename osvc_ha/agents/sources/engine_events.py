@@ -6,11 +6,15 @@ import json
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any, Dict, Optional, Tuple, TypeVar
 from urllib.parse import quote
 
-from osvc_ha.agents.sources.containers import DOCKER_SOCKET, SECONDS, has_docker_socket, inspect
+from osvc_ha.agents.engines import open_engine
+from osvc_ha.agents.sources.containers import SECONDS
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.reader import DOCKER_SOCKET, has_docker_socket
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.http_client import Stream
 from osvc_ha.planner.errors import ObserveError
 
@@ -50,11 +54,10 @@ class EngineEvents:
             if stream := self._stream:
                 stream.end()
 
-    def inspect(self, engine: str, kind: str, name: str) -> Any:
-        """Return what the engine knows of a container or a network, as ``containers.inspect`` does."""
-        if engine != "docker":
-            return inspect(engine, kind, name, self._host)
-        return self.recall((kind, name), lambda: inspect(engine, kind, name, self._host), bool)
+    def find_container(self, engine: str, name: str) -> Optional[ContainerDetails]:
+        """Return a container; None if there is none, or the engine does not answer."""
+        ask = partial(open_engine(engine, self._host).find_container, name)
+        return self.recall(("container", name), ask, bool) if engine == DOCKER else ask()
 
     def recall(self, subject: Subject, ask: Callable[[], AnswerT], is_good: Callable[[AnswerT], bool]) -> AnswerT:
         """Return the kept answer about a subject, or ask the engine."""

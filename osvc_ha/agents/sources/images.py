@@ -6,38 +6,42 @@ named after one id, and lists the others.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from pathlib import Path
 from typing import List, Optional
 
-from osvc_ha.cluster.images import ID, Image, parse_image, strip_algorithm
+from osvc_ha.agents.engines import open_engine
+from osvc_ha.cluster.images import ID, Image, strip_algorithm
 from osvc_ha.host import Host
 
-from .containers import inspect
-
 NOTES = Path("/var/lib/osvc_ha/images")
+LOCK_SECONDS = 60.0
 
 
-def locate_note(image_id: str) -> Path:
-    """Return the file with the other ids of an image."""
+def _locate_note(image_id: str) -> Path:
     return NOTES / strip_algorithm(image_id)
-
-
-def parse_note(text: str) -> List[str]:
-    """Return the ids in a note."""
-    return [word for word in text.split() if ID.match(word)]
 
 
 def _read_other_ids(reference: str, host: Host) -> List[str]:
     if not ID.match(reference):
         return []
-    return parse_note(host.read(locate_note(reference), lossy=True) or "")
+    text = host.read(_locate_note(reference), lossy=True) or ""
+    return [word for word in text.split() if ID.match(word)]
+
+
+def note_ids(ids: Collection[str], host: Host) -> None:
+    """Note that these ids all mean one image."""
+    with host.lock(NOTES / ".lock", LOCK_SECONDS):
+        for image_id in ids:
+            known = sorted({*ids, *_read_other_ids(image_id, host)})
+            host.replace(_locate_note(image_id), "".join(f"{other}\n" for other in known), 0o644)
 
 
 def find_image(engine: str, reference: str, host: Host) -> Optional[Image]:
     """Return the image that a name or an id means here; None if this node lacks it, or the engine does not answer."""
     for name in (reference, *_read_other_ids(reference, host)):
-        if described := inspect(engine, "image", name, host):
-            return parse_image(described)
+        if found := open_engine(engine, host).find_image(name):
+            return found
     return None
 
 

@@ -17,6 +17,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterable
 from typing import Dict, Set
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.bindings import OURS, Access
 from osvc_ha.cluster.own_images import CONFINED
@@ -44,7 +45,7 @@ def _make_login(store: Store, user: str, password: str, database: str, host: Hos
     engine, reference = store.client
     image = translate_reference(engine, reference, host)
     confined = "--user=65534:65534", *CONFINED, "--env=PGCONNECT_TIMEOUT=10"
-    inside = engine, "run", "--rm", "-i", "--network=host", *confined, *(f"--env={name}" for name in VARIABLES), "--entrypoint=", image
+    inside = open_engine(engine, host).spell_run(image, ["-i", "--network=host", *confined, *(f"--env={name}" for name in VARIABLES)])
     return Login(PSQL, user, password, database, inside=inside, delay=CONTAINER_SECONDS)
 
 

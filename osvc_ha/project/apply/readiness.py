@@ -6,16 +6,17 @@ import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException
-from typing import Any, List, NamedTuple, Tuple
+from typing import List, NamedTuple, Optional, Tuple
 
-from osvc_ha.agents.sources.containers import command_of, inspect
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.client import Engine
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.processes import text_of
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.logs import clean_line
 
 EVERY = 0.1
-SECONDS = 30.0
 # A container without a health check has to run for so long.
 STEADY_SECONDS = 3.0
 LISTEN = "0A"
@@ -48,60 +49,67 @@ def _list_sockets(pid: int, host: Host) -> Iterator[Tuple[str, str, str]]:
             yield address, port, row[3]
 
 
-def list_ports(described: Any, host: Host) -> List[str]:
+def list_ports(container: Optional[ContainerDetails], host: Host) -> List[str]:
     """Return the ports on which a container listens. In the node's network they are not its own."""
-    if not (pid := described.get("State", {}).get("Pid")) or described["HostConfig"]["NetworkMode"] == "host":
+    if container is None or container.pid is None or container.network_mode == "host":
         return []
-    return [port for address, port, state in _list_sockets(pid, host) if state == LISTEN and address != RESOLVER]
+    return [port for address, port, state in _list_sockets(container.pid, host) if state == LISTEN and address != RESOLVER]
 
 
-def has_clients(described: Any, host: Host) -> bool:
+def has_clients(container: Optional[ContainerDetails], host: Host) -> bool:
     """Does a container still have a connection that it has accepted?"""
-    ports = list_ports(described, host)
-    return bool(ports) and any(state == ESTABLISHED and port in ports for _, port, state in _list_sockets(described["State"]["Pid"], host))
+    if container is None or container.pid is None:
+        return False
+    ports = list_ports(container, host)
+    return any(state == ESTABLISHED and port in ports for _, port, state in _list_sockets(container.pid, host))
 
 
-def read_address(described: Any) -> str:
-    """Return a container's address in its first network; "" without one."""
-    return next((str(network["IPAddress"]) for network in (described["NetworkSettings"].get("Networks") or {}).values()), "")
-
-
-def await_ready(engine: str, name: str, expected: Expectation, seconds: float, host: Host, seen: Callable[[Any], None]) -> None:
+def await_ready(
+    engine: Engine, name: str, expected: Expectation, seconds: float, seen: Callable[[Optional[ContainerDetails]], None]
+) -> None:
     """Raise ApplyError, with the container's last lines, unless it becomes healthy. seen: gets each description of it."""
+    host = engine.host
     began = host.monotonic()
     while True:
-        seen(described := inspect(engine, "container", name, host))
+        container = engine.find_container(name)
+        seen(container)
         age = host.monotonic() - began
-        lack, is_final = _find_lack(described, expected, age, host)
+        lack, is_final = _find_lack(container, expected, age, host)
         if not lack:
             return
         if is_final or age >= seconds:
-            done = host.run([*command_of(engine, host), "logs", f"--tail={LAST_LINES}", name], SECONDS)
-            lines = " / ".join(clean_line(line)[:200] for line in f"{done.out}{done.err}".splitlines()) if described else ""
-            raise ApplyError(
-                f"the new container {lack}{'' if is_final else f' after {seconds:g} s'}{lines and f' (its last lines: {lines})'}"
-            )
+            when = "" if is_final else f" after {seconds:g} s"
+            raise ApplyError(f"the new container {lack}{when}{_quote_last_lines(engine, name)}")
         host.sleep(EVERY)
 
 
-def _find_lack(described: Any, expected: Expectation, age: float, host: Host) -> Tuple[str, bool]:
-    """Also return whether no wait would change that."""
-    state = described.get("State", {})
-    if not state.get("Running"):
-        is_done = expected.may_end and not expected.listens and not state.get("ExitCode")
-        return "" if is_done else f"has ended with exit code {state['ExitCode']}" if state else "was not started", True
-    health = (state.get("Health") or {}).get("Status", "")
-    if health:
+def _quote_last_lines(engine: Engine, name: str) -> str:
+    try:
+        lines = engine.read_log(name, LAST_LINES).splitlines()
+    except EngineError:
+        return ""
+    return f" (its last lines: {' / '.join(clean_line(line)[:200] for line in lines)})" if lines else ""
+
+
+def _find_lack(container: Optional[ContainerDetails], expected: Expectation, age: float, host: Host) -> Tuple[str, bool]:
+    """Return what a container lacks, and whether no wait would change that."""
+    may_end = expected.may_end and not expected.listens
+    if container is None:
+        return "" if may_end else "was not started", True
+    if not container.is_running:
+        is_done = may_end and container.exit_code == 0
+        return "" if is_done else f"has ended with exit code {container.exit_code}", True
+    if health := container.health:
         return "" if health == "healthy" else f"is {health}", health == "unhealthy"
-    if expected.listens and not list_ports(described, host):
+    if expected.listens and not list_ports(container, host):
         return "takes no connection", age >= expected.patience
-    if expected.probe[1] and (miss := _probe(described, *expected.probe)):
+    if expected.probe[1] and (miss := _probe(container, *expected.probe)):
         return f"fails its check: {miss}", age >= expected.patience
     return ("has just started" if age < STEADY_SECONDS else ""), False
 
 
-def _probe(described: Any, port: int, page: str) -> str:
-    address = read_address(described) or "127.0.0.1"
+def _probe(container: ContainerDetails, port: int, page: str) -> str:
+    address = container.address.ip if container.address else "127.0.0.1"
     try:
         with closing(HTTPConnection(address, port)) as talk:
             talk.sock = socket.socket()

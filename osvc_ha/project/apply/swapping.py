@@ -7,31 +7,33 @@ while the agent's own is replaced. The kernel diverts new connections between th
 from __future__ import annotations
 
 import hashlib
-import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from ipaddress import IPv4Network
-from typing import Any, Dict, List, Tuple
+from typing import Dict, List, Optional, Tuple
 
+from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.agents.sources.containers import command_of, inspect
-from osvc_ha.cluster.containers import is_on, names_of_resources, ports_bound
+from osvc_ha.cluster.containers import is_on, names_of_resources
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.cluster.projects import read_namespace
+from osvc_ha.machine.engine.client import Engine
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import Address, ContainerDetails
 from osvc_ha.machine.joining import adjust_container, write_hosts_file
 from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.terminal.service import evaluate_snapshot
-from osvc_ha.project.containers import DOCKER, Container, list_containers
+from osvc_ha.project.containers import Container, list_containers
 
-from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports, read_address
+from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports
 
 # Traefik ignores this sign in a name, and so takes both containers for servers of one service.
 TWIN = "_"
@@ -63,7 +65,7 @@ class Swap:
 
     def has_containers(self, ids: Sequence[str]) -> bool:
         """Does each of these containers still run here?"""
-        return bool(ids) and {*ids} <= {old["Id"] for old in self._old.values() if old and old["State"]["Running"]}
+        return bool(ids) and {*ids} <= {old.id for old in self._old.values() if old and old.is_running}
 
     def prepare(self, has_twin: bool) -> None:
         """Make the files and the network of the config, and remove what a killed update has left. A container that runs keeps its files."""
@@ -96,28 +98,28 @@ class Swap:
         for container in (container for container in self._containers if container.name in joined):
             self._join_network(container, joined[container.name])
         for container in self._containers:
-            await_ready(container.engine, container.name, expected[container], self._orders.seconds, self._host, keep_log)
+            await_ready(self._open_engine(container), container.name, expected[container], self._orders.seconds, keep_log)
 
     def replace_beside(self) -> None:
         """Do the same while a twin serves. The old container is not touched unless the twin becomes healthy."""
         (container,) = self._containers
         old = self._old[container.name]
         twin = self._name_twin(container)
-        if not old or not old["State"]["Running"]:
+        if not old or not old.is_running:
             return self.replace_in_place()
         spare, options = self._choose_address(container, old)
-        published = list(_list_published(old))
+        published = [(port.outer, port.inner) for port in old.wanted_ports if port.protocol == "tcp"]
         with self._diverting():
             # Traefik sends to a container without a health check at once.
-            self._divert([_spell_diversion(spare, read_address(old))])
+            self._divert([_spell_diversion(spare, _read_address(old).ip)])
             with self._running_twin(container, twin, options, published):
                 self._host.sleep(NOTICE_SECONDS)
                 at_node = "ip daddr != 127.0.0.0/8 fib daddr type local"
                 ports = (f"{at_node} tcp dport {outer} dnat to {spare}:{inner}" for outer, inner in published)
-                self._divert([_spell_diversion(read_address(old), spare), *ports])
+                self._divert([_spell_diversion(_read_address(old).ip, spare), *ports])
                 self._drain(container)
                 self.replace_in_place()
-                self._divert([_spell_diversion(spare, read_address(self._inspect(container)))])
+                self._divert([_spell_diversion(spare, _read_address(self._inspect(container)).ip)])
                 self._host.sleep(NOTICE_SECONDS)
                 self._drain(twin)
         return None
@@ -130,8 +132,11 @@ class Swap:
             name += TWIN
         return container._replace(name=name)
 
-    def _inspect(self, container: Container) -> Any:
-        return inspect(container.engine, "container", container.name, self._host)
+    def _open_engine(self, container: Container) -> Engine:
+        return open_engine_for_command(container.engine, self._host, self._orders.seconds)
+
+    def _inspect(self, container: Container) -> Optional[ContainerDetails]:
+        return self._open_engine(container).find_container(container.name)
 
     def _evaluate(self, container: Container) -> Mapping[str, str]:
         return evaluate_snapshot(self._cluster)(self._service.path, container.rid)
@@ -149,21 +154,21 @@ class Swap:
 
     def _remove(self, containers: Sequence[Container]) -> None:
         for container in (container for container in reversed(containers) if self._inspect(container)):
-            engine = command_of(container.engine, self._host)
-            self._orders.run([*engine, "stop", container.name])
+            engine = self._open_engine(container)
+            engine.stop_containers(container.name)
             keep_log(self._inspect(container))
-            self._orders.attempt([*engine, "rm", "--force", "--volumes", container.name])
+            with suppress(EngineError):
+                engine.remove_container(container.name, force=True)
 
     def _drain(self, container: Container) -> None:
         described = self._inspect(container)
         self._host.wait(lambda: not has_clients(described, self._host), DRAIN_SECONDS, 0.1)
 
-    def _choose_address(self, container: Container, old: Any) -> Tuple[str, List[str]]:
+    def _choose_address(self, container: Container, old: ContainerDetails) -> Tuple[str, List[str]]:
         """Return the twin's address, and its options for that."""
         if not (network := find_network(self._service)):
-            own = next(iter(old["NetworkSettings"]["Networks"].values()))
             # The engine gives addresses from the beginning.
-            spare = str(IPv4Network((own["IPAddress"], own["IPPrefixLen"]), strict=False)[-128])
+            spare = str(IPv4Network(str(_read_address(old)), strict=False)[-128])
             return spare, [f"--ip={spare}"]
         table = read_table(self._cluster.object(network)).with_nodes(self._cluster)
         node = self._cluster.local
@@ -182,25 +187,27 @@ class Swap:
         options, command = spell_twin(keys, {hosts: hosts + TWIN})
         secrets = self._read_secrets(keys.get("secrets_environment", ""))
         # Docker's firewall lets other machines reach only published ports.
-        options += (*own, *(f"--publish=127.0.0.1::{inner}" for _, inner in published), *(f"--env={name}" for name in secrets))
+        options += (*own, *(f"--publish=127.0.0.1::{inner}" for _, inner in published))
+        engine = self._open_engine(twin)
         try:
-            argv = [DOCKER, "run", "--detach", f"--name={twin.name}", *options, *command]
-            if (done := self._host.run(argv, self._orders.seconds, env={**os.environ, **secrets})).code:
-                raise ApplyError(f"the new container does not start: {done.words.splitlines()[0]}")
+            try:
+                engine.run_detached(twin.name, [*options, *command], secrets)
+            except EngineError as error:
+                raise ApplyError(f"the new container does not start: {error.words.splitlines()[0]}") from error
             self._join_network(twin, hosts + TWIN)
-            await_ready(DOCKER, twin.name, self._expect(container), self._orders.seconds, self._host, lambda _: None)
+            await_ready(engine, twin.name, self._expect(container), self._orders.seconds, lambda _: None)
             yield
         finally:
             self._remove([twin])
             self._host.sleep(NOTICE_SECONDS)
 
     def _join_network(self, container: Container, hosts: str) -> None:
-        if (network := find_network(self._service)) and (described := self._inspect(container)).get("State", {}).get("Running"):
+        if (network := find_network(self._service)) and (described := self._inspect(container)) and described.is_running:
             resolver = read_table(self._cluster.object(network)).resolver if self._cluster.agent == "3" else ""
             try:
                 adjust_container(described, hosts, resolver, self._host)
             except ApplyError:
-                if self._inspect(container).get("State", {}).get("Running"):
+                if (now := self._inspect(container)) and now.is_running:
                     raise
 
     def _read_secrets(self, entries: str) -> Dict[str, str]:
@@ -229,9 +236,7 @@ def _spell_diversion(address: str, to: str) -> str:
     return f"meta mark != {PROBE} ip daddr {address} ip saddr != {to} dnat to {to}"
 
 
-def _list_published(described: Any) -> Iterator[Tuple[int, int]]:
-    """Yield each TCP port of the node with the container's port that it leads to."""
-    for inner, bindings in (described["HostConfig"].get("PortBindings") or {}).items():
-        for port in ports_bound({"HostConfig": {"PortBindings": {inner: bindings}}}):
-            if port["Type"] == "tcp":
-                yield (port["PublicPort"], int(inner.partition("/")[0]))
+def _read_address(container: Optional[ContainerDetails]) -> Address:
+    if container is None or container.address is None:
+        raise ApplyError("the container has ended during the update; repeat this command")
+    return container.address

@@ -8,6 +8,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,9 +17,11 @@ import pytest
 
 from osvc_ha.admin.operations import image_keeper, images
 from osvc_ha.admin.operations.image_keeper import Need, SecondNames, restore_image
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources import images as image_sources
 from osvc_ha.host import Host
+from osvc_ha.machine.peers import OtherRelease
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.containers import find_image_trouble
 from osvc_ha.plugins.image_stores import hold_member_image
@@ -40,7 +43,20 @@ CMD ["/busybox", "sleep", "600"]
 """
 # Its last two words are the node and the command.
 SSH = """#!/bin/bash
-DOCKER_HOST=$(cat "${0%/*}/${@: -2:1}") exec sh -c "${@: -1}"
+export DOCKER_HOST=$(cat "${0%/*}/${@: -2:1}")
+[[ "${@: -1}" = *answer ]] && exec "${0%/*}/answer"
+exec sh -c "${@: -1}"
+"""
+# It is `osvc-ha answer`, with the test's folder of notes.
+ANSWER = f"""#!{sys.executable}
+from pathlib import Path
+from osvc_ha.agents.sources import images
+from osvc_ha.machine.peers import answer_request
+images.NOTES = Path(__file__).with_name("notes")
+answer_request()
+"""
+OF_LAST_RELEASE = """#!/bin/sh
+echo "Error: No such command 'answer'." >&2; exit 2
 """
 BOTH_WAYS = pytest.mark.parametrize(("home", "other"), [("n1", "n2"), ("n2", "n1")])
 
@@ -109,8 +125,9 @@ def engines():
 
 @pytest.fixture
 def nodes(engines, tmp_path, monkeypatch):
-    (tmp_path / "ssh").write_text(SSH)
-    (tmp_path / "ssh").chmod(0o755)
+    for name, text in (("ssh", SSH), ("answer", ANSWER)):
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setattr(image_sources, "NOTES", tmp_path / "notes")
     for node, engine in engines.items():
@@ -257,6 +274,17 @@ def test_a_store_of_an_earlier_release_gets_its_image_on_the_other_store(nodes, 
     assert nodes.read_version(other, hold_member_image("docker", recorded, Host())) == "1"
 
 
+def test_a_standby_pulls_nothing_while_a_node_of_the_last_release_may_have_the_image(nodes):
+    """The registry may have another version under that name. The copy is made once that node is upgraded."""
+    nodes.build("n1", 1)
+    (nodes.folder / "answer").write_text(OF_LAST_RELEASE)
+    with pytest.raises(OtherRelease, match="n1: has an earlier release"):
+        nodes.restore("n2", NAME)
+    (nodes.folder / "answer").write_text(ANSWER)
+    nodes.restore("n2", NAME)
+    assert nodes.read_version("n2") == "1"
+
+
 def test_a_store_with_a_tag_gets_the_id_that_its_other_members_run(nodes):
     """Patroni's members run one id, whatever the tag means on their nodes."""
     agreed = nodes.build("n1", 1)
@@ -291,7 +319,7 @@ def test_an_image_outlasts_a_build_for_as_long_as_it_runs(nodes, monkeypatch):
     monkeypatch.setattr(image_keeper, "UNUSED_SECONDS", 0)
     running = nodes.build("n2", 1)
     nodes.start("n2")
-    names = SecondNames(images.open_images("docker", nodes.enter("n2")))
+    names = SecondNames(open_engine("docker", nodes.enter("n2").host))
     needs = [Need("shop/svc/app", "docker", NAME, False, True, ())]
     names.renew_names(needs)
     later = nodes.build("n2", 2)

@@ -43,10 +43,11 @@ def why_no_engine():
 
 
 class Engine:
-    """program: is called like `docker`."""
+    """program: is called like `docker`. address: for DOCKER_HOST."""
 
     def __init__(self, program):
         self.program = str(program)
+        self.address = f"unix://{Path(program).parent}/socket"
 
     def attempt(self, *words, text=""):
         return subprocess.run([self.program, *map(str, words)], input=text, capture_output=True, text=True, timeout=300, check=False)

@@ -38,7 +38,7 @@ NEAR = {
     "machine/http_client.py": "its callers give the deadline",
     "plugins/collection.py": "a client, with the time-outs of an application",
     "plugins/table.py": "a client, with the time-outs of an application",
-    "agents/sources/containers.py": "this node's container engine",
+    "machine/engine/reader.py": "this node's container engine",
     "systems/application/client/__init__.py": "connects a network namespace, and no socket",
     "systems/application/client/watcher.py": "this node's containers",
     "systems/folder/client/sqlite_backup.py": "SQLite files of this node",

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.kept_logs import keep_log, list_kept_logs
 from osvc_ha.project.logs import clean_line, read_time
 
@@ -42,7 +43,7 @@ def test_the_last_three_logs_outlive_their_containers(tmp_path):
         log = tmp_path / f"containers/{number}/{number}-json.log"
         log.parent.mkdir(parents=True)
         log.touch()
-        keep_log({"Id": str(number), "Name": "/shop.web", "LogPath": str(log)})
+        keep_log(ContainerDetails(str(number), "shop.web", log_file=str(log)))
         log.write_text(f"last words of {number}")
         os.utime(log, (number, number))
         log.unlink()

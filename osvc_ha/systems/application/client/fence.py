@@ -144,8 +144,8 @@ class Fence:
         return self._host.read(config.file(FENCED)) is not None
 
     def _find_pids(self, found: Running) -> Tuple[int, ...]:
-        states = (self._hosting.feed.engine.inspect(found.config.engine, "container", name).get("State", {}) for name in found.containers)
-        return tuple(state["Pid"] for state in states if state.get("Pid"))
+        containers = (self._hosting.feed.engine.find_container(found.config.engine, name) for name in found.containers)
+        return tuple(container.pid for container in containers if container and container.pid)
 
     def _begin_release(self) -> None:
         """The stops take long, and the daemon is watched meanwhile."""

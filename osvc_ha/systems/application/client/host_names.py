@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from typing import Any
+from typing import Optional
 
 from osvc_ha.agents.om_commands import set_keywords
 from osvc_ha.cluster.containers import name_container
@@ -12,11 +12,12 @@ from osvc_ha.cluster.host_names import KEYWORD, is_from_docker, list_unnamed
 from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import ContainerDetails
 
 LOG = logging.getLogger("osvc_ha.application")
 
 
-def keep_host_names(path: str, described: Mapping[str, Any], cluster: Cluster, host: Host) -> bool:
+def keep_host_names(path: str, described: Mapping[str, Optional[ContainerDetails]], cluster: Cluster, host: Host) -> bool:
     """Write the names of the containers that are here into their config, which restarts nothing. False: ask again later.
 
     described: a container's name -> what the engine knows of it.
@@ -27,8 +28,8 @@ def keep_host_names(path: str, described: Mapping[str, Any], cluster: Cluster, h
     values = []
     for rid in list_unnamed(service.config):
         found = described.get(name_container(service, rid))
-        if found and is_from_docker(found["Config"]["Hostname"]):
-            values.append(f"{rid}.{KEYWORD}={found['Config']['Hostname']}")
+        if found and is_from_docker(found.host_name):
+            values.append(f"{rid}.{KEYWORD}={found.host_name}")
     if not values:
         return True
     instance = service.instances.get(cluster.local)

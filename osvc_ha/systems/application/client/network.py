@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+from contextlib import suppress
 from ipaddress import ip_network
 from typing import Optional
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.raw import short
-from osvc_ha.agents.sources.containers import command_of, inspect
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.interfaces import Interface, read_interface
 from osvc_ha.machine.routes import list_routes, run_ip
 from osvc_ha.planner.errors import ApplyError
@@ -24,19 +26,13 @@ TRIES = 8
 
 def observe(config: Config, host: Host) -> Optional[Network]:
     """Ask the engine each time, because `docker network prune` removes the network on a standby node."""
-    found = inspect(config.engine, "network", config.network, host)
+    found = open_engine(config.engine, host).find_network(config.network)
     if not found:
         return None
-    if (found.get("Labels") or found.get("labels") or {}).get(LABEL) != config.path:
+    if found.labels.get(LABEL) != config.path or not (found.subnet and found.bridge):
         return Network("", "", ours=False)
-    if "IPAM" in found:
-        subnet = found["IPAM"]["Config"][0]["Subnet"]
-        bridge = f"br-{found['Id'][:12]}"
-    else:
-        subnet = found["subnets"][0]["subnet"]
-        bridge = found["network_interface"]
-    attached = read_interface(_cable(config)) == Interface(bridge, subnet)
-    return Network(subnet.rpartition(".")[0], bridge, attached=attached, dns=found.get("dns_enabled", True))
+    attached = read_interface(_cable(config)) == Interface(found.bridge, found.subnet)
+    return Network(found.subnet.rpartition(".")[0], found.bridge, attached=attached, dns=found.has_dns)
 
 
 def _cable(config: Config) -> str:
@@ -64,13 +60,15 @@ def connect(config: Config, host: Host) -> None:
 
 
 def _create(config: Config, host: Host) -> Network:
-    engine = command_of(config.engine, host)
+    engine = open_engine(config.engine, host, SECONDS)
     used = list_routes(host)
     prefixes = (f"{config.subnets.rsplit('.', 2)[0]}.{(_digest(config)[0] + number) % 256}" for number in range(256))
     why = f"this node has routes for all of subnets={config.subnets}; choose another range"
     for prefix in [prefix for prefix in prefixes if not any(map(ip_network(f"{prefix}.0/24").overlaps, used))][:TRIES]:
-        ranges = (f"--subnet={prefix}.0/24", f"--ip-range={prefix}.0/25", f"--gateway={prefix}.{GATEWAY}")
-        why = host.run([*engine, "network", "create", *ranges, f"--label={LABEL}={config.path}", config.network], SECONDS).words
+        try:
+            engine.create_network(config.network, f"{prefix}.0/24", f"{prefix}.0/25", f"{prefix}.{GATEWAY}", {LABEL: config.path})
+        except EngineError as error:
+            why = error.words
         if made := observe(config, host):
             return made
     raise ApplyError(f"{config.engine} has not made the network: {why}")
@@ -85,15 +83,17 @@ def _unplug(config: Config, host: Host) -> None:
 def disconnect(config: Config, host: Host) -> None:
     """Remove the namespace and the network."""
     found = observe(config, host)
-    engine = command_of(config.engine, host)
+    engine = open_engine(config.engine, host, 4 * SECONDS)
     _unplug(config, host)
     if found:
         # Agent 3 unprovisions this resource while the containers still run.
-        listed = host.run([*engine, "ps", "-aq", f"--filter=label=com.opensvc.path={short(config.path)}"], SECONDS).out.split()
-        for verb in ("stop", "rm") if listed else ():
-            host.run([*engine, verb, *listed], 4 * SECONDS)
-        done = host.run([*engine, "network", "rm", config.network], SECONDS)
-        if done.code:
-            raise ApplyError(done.words)
+        names = [container.id for container in engine.list_containers(f"com.opensvc.path={short(config.path)}")]
+        if names:
+            with suppress(EngineError):
+                engine.stop_containers(*names)
+        for name in names:
+            with suppress(EngineError):
+                engine.remove_container(name)
+        engine.remove_network(config.network)
         # Podman may leave a bridge that it has not made.
         host.run(["ip", "link", "delete", found.bridge], SECONDS)

@@ -9,17 +9,18 @@ The service stays on its node meanwhile, with its folder: its other resources ar
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection
 from contextlib import suppress
-from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
+from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.agents import stopped_resources
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs.hosting import Hosting
-from osvc_ha.agents.sources.containers import command_of, inspect
 from osvc_ha.agents.stopped_resources import FREEZING_AGENT
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails, Event
 from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.systems.application.config import FENCED, Config
@@ -31,17 +32,7 @@ EVENT_SECONDS = 2.0
 EVERY = 0.1
 COMMAND_SECONDS = 15.0
 AGAIN_SECONDS = 5.0
-DOCKER = "docker"
 KILL = "9"
-
-
-class Event(NamedTuple):
-    """Describes what the engine has done to a container."""
-
-    action: str
-    signal: Optional[str] = None
-
-
 STOP = Event("stop")
 
 
@@ -53,6 +44,7 @@ class Stops:
         self._rids = rids
         self._host = hosting.host
         self._feed = hosting.feed
+        self._engine = open_engine(config.engine, hosting.host, COMMAND_SECONDS)
         # Resource -> the name of its stopped container.
         self._stopped: Dict[str, str] = {}
         # An end before this watcher's time may be the work of an earlier watcher.
@@ -72,8 +64,8 @@ class Stops:
         """Has a stopped container been started? Docker is not asked for this unless it has had an event."""
         if self._is_fenced():
             self._remove_stopped_containers()
-        answers = (self._feed.engine.inspect(DOCKER, "container", name) for name in self._stopped.values())
-        return any(found and found["State"]["Running"] and self._host.alive(found["State"]["Pid"]) for found in answers)
+        answers = (self._feed.engine.find_container(DOCKER, name) for name in self._stopped.values())
+        return any(found and self._is_alive(found) for found in answers)
 
     def note_running(self, rid: str) -> None:
         """Leave a container that runs to the agent again."""
@@ -89,7 +81,7 @@ class Stops:
 
     def excuse_end(self, rid: str, name: str) -> None:
         """Keep the end of a container's present run from counting as a new wish."""
-        if found := inspect(self._config.engine, "container", name, self._host):
+        if found := self._engine.find_container(name):
             self._judged_runs[rid] = _identify_run(found)
 
     def explain_end(self, rid: str, name: str) -> Optional[str]:
@@ -105,7 +97,7 @@ class Stops:
             found = self._await_notice(name)
             if not found:
                 return None
-            if found["State"]["Running"] and self._host.alive(found["State"]["Pid"]):
+            if self._is_alive(found):
                 # As by `docker restart`.
                 return STARTING
             is_wish = self._take_wish(rid, found)
@@ -117,11 +109,14 @@ class Stops:
         self._stopped[rid] = name
         return f"{rid} was stopped by a person; `docker start {name}` on this node starts it again"
 
-    def _has_run_again(self, rid: str, name: str) -> bool:
-        found = self._feed.engine.inspect(self._config.engine, "container", name)
-        return bool(found) and _identify_run(found) != self._judged_runs.get(rid)
+    def _is_alive(self, found: ContainerDetails) -> bool:
+        return found.is_running and found.pid is not None and self._host.alive(found.pid)
 
-    def _take_wish(self, rid: str, found: Any) -> bool:
+    def _has_run_again(self, rid: str, name: str) -> bool:
+        found = self._feed.engine.find_container(self._config.engine, name)
+        return found is not None and _identify_run(found) != self._judged_runs.get(rid)
+
+    def _take_wish(self, rid: str, found: ContainerDetails) -> bool:
         """Mark a container if a person has stopped it. Whoever has frozen the instance decides when it runs again."""
         if self._is_fenced() or not self._has_stop_event(found):
             return False
@@ -145,22 +140,21 @@ class Stops:
     def _remove_stopped_containers(self) -> None:
         """Another node is about to start the service, so `docker start` must find nothing here."""
         for name in self._stopped.values():
-            if self._feed.engine.inspect(DOCKER, "container", name):
+            if self._feed.engine.find_container(DOCKER, name):
                 with suppress(HaError):
                     remove_stopped_container(DOCKER, name, self._host)
 
-    def _await_notice(self, name: str) -> Any:
+    def _await_notice(self, name: str) -> Optional[ContainerDetails]:
         """Return a container when the engine knows that its process has ended."""
         deadline = self._host.monotonic() + NOTICE_SECONDS
         while True:
-            found = inspect(self._config.engine, "container", name, self._host)
-            state = found.get("State", {})
-            is_behind = state.get("Running") and not self._host.alive(state["Pid"])
+            found = self._engine.find_container(name)
+            is_behind = found and found.is_running and not self._is_alive(found)
             if not is_behind or self._host.monotonic() >= deadline:
                 return found
             self._host.sleep(EVERY)
 
-    def _has_stop_event(self, found: Any) -> bool:
+    def _has_stop_event(self, found: ContainerDetails) -> bool:
         """A stop begins with a signal that the container may handle. After a crash there is none, and nothing to wait for."""
         events = self._list_events(found)
         if STOP in events:
@@ -169,31 +163,26 @@ class Stops:
             return False
         return self._host.wait(lambda: STOP in self._list_events(found), EVENT_SECONDS, EVERY)
 
-    def _list_events(self, found: Any) -> List[Event]:
+    def _list_events(self, found: ContainerDetails) -> List[Event]:
         """Return the events of a container's last run; none if the engine does not answer."""
-        period = f"--since={found['State']['StartedAt']}", f"--until={self._host.now():.6f}"
-        options = (*period, f"--filter=container={found['Id']}", "--format={{json .}}")
         try:
-            done = self._host.run([DOCKER, "events", *options], COMMAND_SECONDS)
-            return [_parse_event(json.loads(line)) for line in done.out.splitlines()]
+            return self._engine.list_events(found)
         except (HaError, ValueError, LookupError):
             return []
 
 
-def _parse_event(event: Any) -> Event:
-    return Event(event["Action"], event["Actor"]["Attributes"].get("signal"))
-
-
-def _identify_run(found: Any) -> Tuple[str, str]:
-    return found["Id"], found["State"]["StartedAt"]
+def _identify_run(found: ContainerDetails) -> Tuple[str, str]:
+    return found.id, found.started_at
 
 
 def remove_stopped_container(engine: str, name: str, host: Host) -> None:
     """Remove a container unless it runs, and keep its log."""
-    found = inspect(engine, "container", name, host)
-    if found and not found["State"]["Running"]:
+    own = open_engine(engine, host, COMMAND_SECONDS)
+    found = own.find_container(name)
+    if found and not found.is_running:
         keep_log(found)
-        host.run([*command_of(engine, host), "rm", found["Id"]], COMMAND_SECONDS)
+        with suppress(EngineError):
+            own.remove_container(found.id)
 
 
 def forget_stops_of_last_boot(hosting: Hosting) -> None:

@@ -14,18 +14,20 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Dict, List, Optional
+from typing import Dict, List, Optional
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
-from osvc_ha.agents.sources.containers import command_of
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.joining import adjust_container
 from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import HaError, ObserveError
@@ -49,7 +51,7 @@ LONGEST_PAUSE = 60.0
 STOPPED_SECONDS = 0.2
 GONE = "does not run"
 # A container's name -> what the engine knows of it.
-Inspect = Callable[[str], Any]
+Inspect = Callable[[str], Optional[ContainerDetails]]
 
 
 @dataclass
@@ -59,9 +61,9 @@ class Container:
     rid: str
     name: str
     probed: bool
-    pid: int = 0
+    pid: Optional[int] = None
     address: str = ""
-    own_health: str = ""
+    own_health: Optional[str] = None
     since: float = 0.0
     passed: bool = False
     misses: int = 0
@@ -84,21 +86,20 @@ class Container:
         return HEALTHY if self.passed and self.own_health != STARTING else STARTING
 
     def _runs(self, host: Host) -> bool:
-        return bool(self.pid) and host.alive(self.pid)
+        return self.pid is not None and host.alive(self.pid)
 
-    def _note_state(self, found: Any, config: Config, host: Host) -> None:
+    def _note_state(self, found: Optional[ContainerDetails], config: Config, host: Host) -> None:
         if not found:
             return
-        state = found["State"]
-        networks = found["NetworkSettings"].get("Networks") or {}
-        if state["Pid"] not in (0, self.pid):
+        if found.pid not in (None, self.pid):
             self.since = host.monotonic()
             self.passed = False
             self.misses = 0
             self.excused = 0.0
-        self.pid = state["Pid"]
-        self.own_health = (state.get("Health") or {}).get("Status", "")
-        self.address = networks.get(config.network, {}).get("IPAddress") or "127.0.0.1"
+        self.pid = found.pid
+        self.own_health = found.health
+        address = found.addresses.get(config.network)
+        self.address = address.ip if address else "127.0.0.1"
 
     def _probe(self, config: Config, host: Host) -> str:
         try:
@@ -121,7 +122,7 @@ class Retried:
     name: str
     limit: Optional[int]
     identity: str = ""
-    pid: int = 0
+    pid: Optional[int] = None
     restarts: int = 0
     due: float = 0.0
     verdict: str = HEALTHY
@@ -135,12 +136,11 @@ class Retried:
             # The agents ignore the failed start of an optional container.
             self.verdict = f"{self.rid} has no container; see `om {short(config.path)} logs`"
             return False
-        if found["Id"] != self.identity:
-            self.identity = found["Id"]
+        if found.id != self.identity:
+            self.identity = found.id
             self.restarts = 0
-        state = found["State"]
-        self.pid = state.get("Pid", 0)
-        code = 0 if state.get("Running") else state.get("ExitCode", 0)
+        self.pid = found.pid
+        code = 0 if found.is_running else found.exit_code
         self.verdict = f"{self.rid} has ended with exit code {code}" if code else HEALTHY
         if code and self.restarts != self.limit:
             return True
@@ -155,9 +155,10 @@ class Retried:
         LOG.warning("%s; it is started again", self.verdict)
         self.due = host.monotonic() + min(LONGEST_PAUSE, self.restarts * config.health_interval)
         self.restarts += 1
-        done = host.run([*command_of(config.engine, host), "start", self.name], COMMAND_SECONDS)
-        if done.code:
-            LOG.warning("%s does not start: %r", self.rid, done.words)
+        try:
+            open_engine(config.engine, host, COMMAND_SECONDS).start_containers(self.name)
+        except EngineError as error:
+            LOG.warning("%s does not start: %r", self.rid, error.words)
 
 
 class Watcher:
@@ -168,7 +169,7 @@ class Watcher:
     ) -> None:
         self._resolvers = resolvers
         self._adjusted: Dict[str, int] = {}
-        self._described: Dict[str, Any] = {}
+        self._described: Dict[str, Optional[ContainerDetails]] = {}
         self._config = config
         self._host = hosting.host
         self._retried = retried
@@ -216,15 +217,15 @@ class Watcher:
                 return
         woken.wait(due - self._host.monotonic())
 
-    def _inspect(self, name: str) -> Any:
+    def _inspect(self, name: str) -> Optional[ContainerDetails]:
         """Each new process of a container is seen here first."""
-        found = self._feed.engine.inspect(self._config.engine, "container", name)
+        found = self._feed.engine.find_container(self._config.engine, name)
         self._described[name] = found
-        if name in self._resolvers and (pid := found.get("State", {}).get("Pid")) and self._adjusted.get(name) != pid:
-            self._adjusted[name] = pid
+        if name in self._resolvers and found and found.pid and self._adjusted.get(name) != found.pid:
+            self._adjusted[name] = found.pid
             try:
                 adjust_container(found, locate_hosts(self._config.path, name), self._resolvers[name], self._host)
-            except (HaError, LookupError, ValueError) as error:
+            except HaError as error:
                 LOG.warning("%s is not set up for its network, and finds its peers only in /etc/hosts: %s", name, error)
         return found
 
@@ -288,5 +289,6 @@ class Watcher:
             LOG.warning("%s; the service moves to %s, which the agent refuses: %s", why, heir, refusal)
         LOG.warning("%s; the agent restarts it", why)
         self._stops.excuse_end(container.rid, container.name)
-        host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)
+        with suppress(EngineError):
+            open_engine(config.engine, host, COMMAND_SECONDS).stop_containers(container.name)
         push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import List
 from urllib.parse import quote
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
@@ -122,7 +123,8 @@ def _find_tool(config: Config, name: str, peer: Peer, archive: Path, host: Host)
     read = {*filter(None, peer.tls or ()), *([peer.host] if peer.host.startswith("/") else ())}
     mounts = f"--volume={archive}:{archive}", *(f"--volume={file}:{file}:ro" for file in sorted(read))
     image = translate_reference(config.engine, config.image, host)
-    return [config.engine, "run", "--rm", "-i", "--network=host", "--user=0:0", *CONFINED, *mounts, "--entrypoint=", image, name]
+    options = ["-i", "--network=host", "--user=0:0", *CONFINED, *mounts]
+    return [*open_engine(config.engine, host).spell_run(image, options), name]
 
 
 def _run(config: Config, name: str, peer: Peer, archive: Path, host: Host, *more: str) -> None:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import socket
 from collections.abc import Callable
-from typing import Dict, List, Optional
+from typing import Dict, Optional
 
-from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.networks import NUMBERS, PORT, STORE, name_device
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.interfaces import Interface, read_interface
 from osvc_ha.machine.routes import SECONDS, list_routes, run_ip
 from osvc_ha.planner.errors import ApplyError
@@ -18,7 +18,7 @@ from osvc_ha.systems.network.plan import CABLE
 from osvc_ha.systems.network.state import Desired, Tunnel
 
 LABEL = "osvc_ha.network"
-UNPROTECTED = "--opt=com.docker.network.bridge.gateway_mode_ipv4=nat-unprotected"
+UNPROTECTED = {"com.docker.network.bridge.gateway_mode_ipv4": "nat-unprotected"}
 # As under Compose. The kernel tells a sender when a tunnel has less.
 MTU = 1500
 NOBODY = "00:00:00:00:00:00"
@@ -26,9 +26,9 @@ NOBODY = "00:00:00:00:00:00"
 
 def read_gateway(config: Config, host: Host) -> Optional[str]:
     """Ask the engine each time, because `docker network prune` removes the network on a node without containers."""
-    if not (found := inspect("docker", "network", config.network, host)):
+    if not (found := open_engine(DOCKER, host).find_network(config.network)):
         return ""
-    return str(found["IPAM"]["Config"][0]["Gateway"]) if (found.get("Labels") or {}).get(LABEL) == config.path else None
+    return found.gateway if found.labels.get(LABEL) == config.path else None
 
 
 def list_devices(config: Config) -> Dict[str, str]:
@@ -51,31 +51,22 @@ def create_network(config: Config, desired: Desired, host: Host) -> None:
         if route.overlaps(subnet) and route.prefixlen >= subnet.prefixlen and device != config.bridge:
             remedy = "choose another one with `osvc-ha import compose --subnet SUBNET --deploy`"
             raise ApplyError(f"{desired.local} reaches {route} by {device}, and the project has the subnet {subnet}; {remedy}")
-    ranges = f"--subnet={subnet}", f"--gateway={prefix}.1", f"--ip-range={prefix}.192/27"
-    options = f"--opt=com.docker.network.bridge.name={config.bridge}", f"--label={LABEL}={config.path}"
-    done = host.run(["docker", "network", "create", *ranges, *options, *_list_firewall_options(host), config.network], SECONDS)
-    if done.code:
-        raise ApplyError(f"Docker has not made the network: {done.words}")
-
-
-def _list_firewall_options(host: Host) -> List[str]:
-    """With the backend nftables, nothing overrules Docker's drop of the ports that we publish. Our own rules close all the others."""
-    done = host.run(["docker", "info", "--format", "{{json .}}"], SECONDS)
-    if done.code:
-        raise ApplyError(f"docker info: {done.words}")
-    backend = json.loads(done.out).get("FirewallBackend") or {}
-    return [UNPROTECTED] if backend.get("Driver", "").startswith("nftables") else []
+    engine = open_engine(DOCKER, host, SECONDS)
+    options = {"com.docker.network.bridge.name": config.bridge}
+    if engine.read_setup().uses_nftables:
+        # With that backend, nothing overrules Docker's drop of the ports that we publish. Our own rules close all the others.
+        options.update(UNPROTECTED)
+    engine.create_network(config.network, str(subnet), f"{prefix}.192/27", f"{prefix}.1", {LABEL: config.path}, options)
 
 
 def remove_network(config: Config, host: Host) -> None:
     """Remove the engine's network. ApplyError while a container is on it."""
-    attached = inspect("docker", "network", config.network, host).get("Containers") or {}
-    if attached:
-        names = ", ".join(sorted(container["Name"] for container in attached.values()))
+    engine = open_engine(DOCKER, host, SECONDS)
+    found = engine.find_network(config.network)
+    if found and found.containers:
+        names = ", ".join(sorted(found.containers.values()))
         raise ApplyError(f"these containers are still on {config.network}: {names}; stop or purge their services first")
-    done = host.run(["docker", "network", "rm", config.network], SECONDS)
-    if done.code:
-        raise ApplyError(done.words)
+    engine.remove_network(config.network)
 
 
 def make_tunnel(config: Config, device: str, tunnel: Tunnel, host: Host) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import List, Tuple
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -75,7 +76,7 @@ def enter_image(config: Config, image: Image, host: Host, *options: str) -> Tupl
     """Return what goes in front of a command that runs in a new container. It gets the caller's variables of libpq."""
     variables = (f"--env={name}" for name in (*VARIABLES, "LANGUAGE=C", "PGCONNECT_TIMEOUT=10"))
     own = translate_reference(config.engine, image.id, host)
-    return config.engine, "run", "--rm", "-i", *_list_options(config, image, host), *variables, *options, "--entrypoint=", own
+    return open_engine(config.engine, host).spell_run(own, ["-i", *_list_options(config, image, host), *variables, *options])
 
 
 def enter_programs(config: Config, host: Host) -> Tuple[str, ...]:

@@ -6,11 +6,12 @@ import re
 from contextlib import suppress
 from typing import Dict
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import find_image, translate_reference
 from osvc_ha.cluster.images import ID, strip_algorithm
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError
-from osvc_ha.plugins.containers import REMEDY, SECONDS, confine_account
+from osvc_ha.plugins.containers import REMEDY, SECONDS, confine_account, find_engine_trouble
 from osvc_ha.systems.patroni.config import DATA, IMAGE, Config
 from osvc_ha.systems.patroni.state.image import OLDEST, Choice, Image, find_mismatch, parse_image
 from osvc_ha.systems.patroni.state.keys import Stored
@@ -33,8 +34,8 @@ def examine_image(config: Config, reference: str, host: Host) -> Image:
     """Describe an image of this node. ConfigError if it is missing, or cannot be a member."""
     here = find_image(config.engine, reference, host)
     if here is None:
-        if (done := host.run([config.engine, "version"], SECONDS)).code:
-            raise ConfigError(f"engine={config.engine} does not answer: {done.words.splitlines()[-1]}; start it")
+        if trouble := find_engine_trouble(config.engine, host):
+            raise ConfigError(trouble)
         meant = "" if reference == config.image else f", for the members image={config.image} means {reference}"
         remedy = REMEDY if ID.match(reference) else f"run `{config.engine} pull {reference}`"
         raise ConfigError(f"this node lacks the image of PostgreSQL{meant}; {remedy}")
@@ -49,8 +50,8 @@ def examine_image(config: Config, reference: str, host: Host) -> Image:
 
 
 def _probe(config: Config, name: str, image: str, host: Host) -> Image:
-    run = config.engine, "run", "--rm", "--network=none", *confine_account(config)
-    done = host.run([*run, "--entrypoint=/bin/sh", translate_reference(config.engine, image, host), "-c", PROBE], SECONDS)
+    own = translate_reference(config.engine, image, host)
+    done = open_engine(config.engine, host, SECONDS).run_isolated(own, confine_account(config), ["/bin/sh", "-c", PROBE])
     if "probed" not in done.out:
         if "exec format error" in done.err:
             raise ConfigError(f"image={name} is for another architecture than this node's; pull or build it for this one")

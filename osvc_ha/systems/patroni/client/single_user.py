@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, Tuple
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -92,10 +93,10 @@ def open_copy(config: Config, image: Image, data: Path, host: Host) -> Iterator[
         host.replace(home / "run" / "rules", "local all all trust\n", 0o644)
         own_folder(home / "run", config.user)
         mounts = f"--volume={home}/passwd:/etc/passwd:ro", f"--volume={home}/run:{RUN}", f"--volume={data}:{data}", "--workdir=/"
-        options = "--rm", "-i", f"--name={name}", "--network=none", "--env=LANGUAGE=C", *confine_account(config), *mounts
+        options = "-i", f"--name={name}", "--network=none", "--env=LANGUAGE=C", *confine_account(config), *mounts
         own = translate_reference(config.engine, image.id, host)
         try:
-            yield Copy(data, (config.engine, "run", *options, "--entrypoint=", own), image.programs, host)
+            yield Copy(data, open_engine(config.engine, host).spell_run(own, options), image.programs, host)
         finally:
             # A container outlives a client that was killed.
             remove_container(config.engine, name, host)

@@ -9,7 +9,9 @@ import sys
 from pathlib import Path
 from typing import Any, Optional
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.errors import Absent
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.volumes.config import Config, Kind
 from osvc_ha.systems.volumes.state import Actual, Mount
@@ -71,12 +73,11 @@ def folder_of(config: Config, host: Host) -> str:
     if not colon:
         return config.device
     try:
-        done = host.run([engine, "volume", "inspect", "--format", "{{.Mountpoint}}", name], seconds=config.mount_timeout)
+        return open_engine(engine, host, config.mount_timeout).locate_volume(name)
+    except Absent as error:
+        raise ObserveError(f"volume {config.device}: {error.words}; `{engine} volume create {name}` makes it") from error
     except ApplyError as error:
         raise ObserveError(f"volume {config.device}: {error}") from error
-    if done.code or not done.out.startswith("/"):
-        raise ObserveError(f"volume {config.device}: {done.words}; `{engine} volume create {name}` makes it")
-    return done.out.strip()
 
 
 def look(config: Config, host: Host) -> Actual:

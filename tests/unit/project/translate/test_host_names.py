@@ -11,6 +11,7 @@ import pytest
 from osvc_ha.cluster.host_names import add_host_names
 from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.project.apply.host_names import add_host_names_file, install_host_names_file
 from osvc_ha.project.records import Place, Record
 from osvc_ha.project.translate.host_names import choose_host_names
@@ -68,7 +69,7 @@ def test_a_service_of_an_earlier_import_keeps_the_name_that_it_has_now():
     orders = []
     host = SimpleNamespace(run=lambda argv, *_: orders.append(argv) or SimpleNamespace(code=0, out=""))
     for cluster in (earlier, deploy({"queue": {}}, FIRST)):
-        assert keep_host_names(QUEUE, {"shop.queue": {"Config": {"Hostname": LATER}}}, cluster, host)
+        assert keep_host_names(QUEUE, {"shop.queue": ContainerDetails("1", "shop.queue", host_name=LATER)}, cluster, host)
     assert orders == [["om", QUEUE, "config", "update", "--set", f"container#1queue.hostname={LATER}"]]
 
 

@@ -91,7 +91,7 @@ def wait_for(condition, state_at, avail="up", alive=True):
     """Returns what is lacking, and the time of the wait. state_at: the time -> the container's state on n2."""
     api = Object("shop/svc/api", ("n2",), {"n2": Instance("n2", avail)})
     cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True), "n2": Node("n2", alive)}, {api.path: api})
-    host = Answering(lambda line: Completed(1, json.dumps(state_at(host.clock)), ""))
+    host = Answering(lambda line: Completed(1, json.dumps([{"Id": "1", "Name": "/shop.api", "State": state_at(host.clock)}]), ""))
     return await_container(Dependency(api.path, "shop.api", condition), 60, lambda: cluster, host), host.clock
 
 

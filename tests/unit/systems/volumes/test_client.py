@@ -160,7 +160,7 @@ def test_who_hung_in_it_lets_go_a_moment_after_the_client(busy: int, passes: boo
 def test_a_container_engines_volume_is_looked_up() -> None:
     """Docker says where it is; one that is not there is said with the command that makes it."""
     made, step = config(kind="local", device="docker:shop"), Step("mount", "/srv/shop", "")
-    host = machine(docker=Completed(0, "/var/lib/docker/volumes/shop/_data\n", ""))
+    host = machine(docker=Completed(0, '[{"Mountpoint": "/var/lib/docker/volumes/shop/_data"}]', ""))
     SYSTEM.apply(made, step, host)
     assert host.ran[-1] == ("mount", "--bind", "/var/lib/docker/volumes/shop/_data", "/srv/shop")
     host = machine(docker=Completed(1, "[]\n", "Error: No such volume: shop"))

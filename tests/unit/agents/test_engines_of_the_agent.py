@@ -2,8 +2,8 @@
 
 import pytest
 
+from osvc_ha.agents import engines
 from osvc_ha.agents.sockets import AgentSocket
-from osvc_ha.agents.sources import containers
 from osvc_ha.lab.testing import FakeHost
 
 
@@ -18,7 +18,7 @@ from osvc_ha.lab.testing import FakeHost
 )
 def test_podman_gets_the_agents_folder_of_networks(monkeypatch, agent, configs, folder):
     """The node's config comes before the cluster's. Docker has no such option."""
-    monkeypatch.setattr(containers, "find_agent", lambda: AgentSocket(agent, None))
+    monkeypatch.setattr(engines, "find_agent", lambda: AgentSocket(agent, None))
     host = FakeHost(files={f"/etc/opensvc/{name}.conf": f"[cni]\nconfig = /{name}\n" for name in configs})
-    assert containers.command_of("podman", host) == ("podman", "--cni-config-dir", folder)
-    assert containers.command_of("docker", host) == ("docker",)
+    assert engines.open_engine("podman", host).spell_exec("web") == ("podman", "--cni-config-dir", folder, "exec", "-i", "web")
+    assert engines.open_engine("docker", host).spell_exec("web") == ("docker", "exec", "-i", "web")

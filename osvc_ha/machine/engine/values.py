@@ -1,0 +1,207 @@
+"""What Docker and Podman say about containers, networks and themselves, as typed values. Pure.
+
+Each engine and each version leaves other keys out, or writes null for them.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any, Dict, NamedTuple, Optional, Tuple
+
+from osvc_ha.planner.values import is_whole
+
+DOCKER = "docker"
+PODMAN = "podman"
+
+
+class Address(NamedTuple):
+    """Holds a container's IPv4 address in one network."""
+
+    ip: str
+    prefix_length: int
+
+    def __str__(self) -> str:
+        """Return it as ``10.0.0.2/24``."""
+        return f"{self.ip}/{self.prefix_length}"
+
+
+class Mounted(NamedTuple):
+    """Describes a mount. source: the path on the node; a tmpfs has none. volume: the name, unless it is a folder of the node."""
+
+    target: str
+    source: Optional[str]
+    volume: Optional[str] = None
+
+
+class Published(NamedTuple):
+    """Describes a port of the node that leads to one of a container."""
+
+    outer: int
+    inner: int
+    protocol: str
+
+
+class RestartPolicy(NamedTuple):
+    """Describes when the engine restarts a container. retries: 0 sets no limit."""
+
+    name: str = "no"
+    retries: int = 0
+
+
+class ContainerDetails(NamedTuple):
+    """Describes a container.
+
+    image: the name or id with which it was made. status: the engine's word, such as exited. health: None without a health check.
+    started_at: as RFC 3339. addresses: by network. wanted_ports: those with a fixed number. open_ports: all that it has now.
+    """
+
+    id: str
+    name: str
+    image: str = ""
+    image_id: str = ""
+    status: str = "created"
+    is_running: bool = False
+    pid: Optional[int] = None
+    exit_code: int = 0
+    health: Optional[str] = None
+    started_at: str = ""
+    restart_count: int = 0
+    restart_policy: RestartPolicy = RestartPolicy()
+    host_name: str = ""
+    command: Tuple[str, ...] = ()
+    variables: Tuple[str, ...] = ()
+    labels: Dict[str, str] = {}  # noqa: RUF012
+    network_mode: str = ""
+    addresses: Dict[str, Address] = {}  # noqa: RUF012
+    wanted_ports: Tuple[Published, ...] = ()
+    open_ports: Tuple[Published, ...] = ()
+    mounts: Tuple[Mounted, ...] = ()
+    log_file: Optional[str] = None
+
+    @property
+    def address(self) -> Optional[Address]:
+        """Its address in its first network."""
+        return next(iter(self.addresses.values()), None)
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Has it run, and ended with exit code 0?"""
+        return self.status == "exited" and self.exit_code == 0
+
+
+class NetworkDetails(NamedTuple):
+    """Describes a network. bridge: its interface, unless an option names another. containers: id -> name; only Docker tells them."""
+
+    labels: Dict[str, str]
+    subnet: Optional[str]
+    gateway: Optional[str]
+    bridge: Optional[str]
+    has_dns: bool
+    containers: Dict[str, str]
+
+
+class Event(NamedTuple):
+    """Describes what Docker has done to a container."""
+
+    action: str
+    signal: Optional[str] = None
+
+
+class Setup(NamedTuple):
+    """Describes how an engine is set up. root: the folder of Docker's files. uses_containerd: for its images."""
+
+    root: Optional[str]
+    uses_containerd: bool
+    uses_nftables: bool
+
+
+def parse_container(described: Mapping[str, Any]) -> ContainerDetails:
+    """Return a container from what `container inspect` says."""
+    state = described.get("State") or {}
+    config = described.get("Config") or {}
+    of_node = described.get("HostConfig") or {}
+    policy = of_node.get("RestartPolicy") or {}
+    network = described.get("NetworkSettings") or {}
+    return ContainerDetails(
+        id=described["Id"],
+        name=described["Name"].lstrip("/"),
+        image=config.get("Image", ""),
+        image_id=described.get("Image", ""),
+        status=state.get("Status", ""),
+        is_running=bool(state.get("Running")),
+        pid=state.get("Pid") or None,
+        exit_code=state.get("ExitCode", 0),
+        health=(state.get("Health") or {}).get("Status") or None,
+        started_at=state.get("StartedAt", ""),
+        restart_count=described.get("RestartCount", 0),
+        restart_policy=RestartPolicy(policy.get("Name") or "no", policy.get("MaximumRetryCount", 0)),
+        host_name=config.get("Hostname", ""),
+        command=(described.get("Path", ""), *(described.get("Args") or ())),
+        variables=tuple(config.get("Env") or ()),
+        labels=config.get("Labels") or {},
+        network_mode=of_node.get("NetworkMode", ""),
+        addresses=_parse_addresses(network.get("Networks") or {}),
+        wanted_ports=tuple(_parse_ports(of_node.get("PortBindings") or {})),
+        open_ports=tuple(_parse_ports(network.get("Ports") or {})),
+        mounts=tuple(map(_parse_mount, described.get("Mounts") or ())),
+        log_file=described.get("LogPath") or None,
+    )
+
+
+def parse_inspection(text: str) -> Optional[ContainerDetails]:
+    """Return the container in the output of `container inspect`; None if that has none."""
+    return next(map(parse_container, json.loads(text.strip() or "[]")), None)
+
+
+def _parse_addresses(networks: Mapping[str, Any]) -> Dict[str, Address]:
+    return {name: Address(own["IPAddress"], own["IPPrefixLen"]) for name, own in networks.items() if own.get("IPAddress")}
+
+
+def _parse_ports(ports: Mapping[str, Any]) -> Iterator[Published]:
+    for inner, bindings in ports.items():
+        number, _, protocol = inner.partition("/")
+        for binding in bindings or ():
+            if is_whole(outer := binding.get("HostPort", "")):
+                yield Published(int(outer), int(number), protocol or "tcp")
+
+
+def _parse_mount(mount: Mapping[str, Any]) -> Mounted:
+    return Mounted(mount["Destination"], mount.get("Source") or None, mount.get("Name") or None)
+
+
+def parse_network(described: Mapping[str, Any]) -> NetworkDetails:
+    """Return a network from what `network inspect` says."""
+    if "IPAM" not in described:
+        return _parse_podman_network(described)
+    first: Mapping[str, str] = next(iter(described["IPAM"].get("Config") or ()), {})
+    return NetworkDetails(
+        labels=described.get("Labels") or {},
+        subnet=first.get("Subnet"),
+        gateway=first.get("Gateway"),
+        bridge=f"br-{described['Id'][:12]}",
+        has_dns=True,
+        containers={key: attached["Name"] for key, attached in (described.get("Containers") or {}).items()},
+    )
+
+
+def _parse_podman_network(described: Mapping[str, Any]) -> NetworkDetails:
+    first: Mapping[str, str] = next(iter(described.get("subnets") or ()), {})
+    return NetworkDetails(
+        labels=described.get("labels") or {},
+        subnet=first.get("subnet"),
+        gateway=first.get("gateway"),
+        bridge=described.get("network_interface"),
+        has_dns=described.get("dns_enabled", True),
+        containers={},
+    )
+
+
+def parse_setup(described: Mapping[str, Any]) -> Setup:
+    """Return the setup from what `info` says."""
+    firewall = described.get("FirewallBackend") or {}
+    return Setup(
+        root=described.get("DockerRootDir") or None,
+        uses_containerd=any(value.startswith("io.containerd.snapshotter") for _, value in described.get("DriverStatus") or ()),
+        uses_nftables=firewall.get("Driver", "").startswith("nftables"),
+    )
