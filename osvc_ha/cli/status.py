@@ -27,7 +27,7 @@ from osvc_ha.cluster.reasons import JUST_STARTED, Reason
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
-from osvc_ha.node.follower.probes import links_of
+from osvc_ha.node.follower.probes import measure_links
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
@@ -182,7 +182,7 @@ def _page(
     answers = asking.result() if asking else ()
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
-    links = links_of(cluster) if live else ()
+    links = measure_links(cluster) if live else ()
     broken_links = broken(cluster, links, {**reports, **{node: Report(sees=heard) for node, heard in survey.heard.items()}})
     refusing = {key: closed[key] for key in closed.keys() - for_replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, refusing, answers, survey, broken_links)

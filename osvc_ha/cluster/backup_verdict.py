@@ -67,56 +67,60 @@ class Verdict(NamedTuple):
     def facts(self) -> Facts:
         """Return the last good ones, and what runs."""
         found = []
-        for word, task in self._tasks():
+        for word, task in self._list_tasks():
             if task.ended:
-                found.append((f"last good {word}", f"{self._ago(task.ended)}, {task.name} on {task.node}"))
+                found.append((f"last good {word}", f"{self._spell_age(task.ended)}, {task.name} on {task.node}"))
             if task.pid:
-                found.append((f"running {word}", f"began {self._ago(task.began)}"))
+                found.append((f"running {word}", f"began {self._spell_age(task.began)}"))
         if self.backup.passed > self.backup.ended:
-            found.append(("backups", f"left to {self.backup.to} {self._ago(self.backup.passed)}"))
+            found.append(("backups", f"left to {self.backup.to} {self._spell_age(self.backup.passed)}"))
         return tuple(found)
 
     def warnings(self) -> Tuple[str, ...]:
         """Return one sentence for each that has failed, hangs or is missed."""
         found = []
-        for word, task in self._tasks():
-            last = f"the last good one was {self._ago(task.ended)}" if task.ended else "no good one is recorded on this node"
+        for word, task in self._list_tasks():
+            last = f"the last good one was {self._spell_age(task.ended)}" if task.ended else "no good one is recorded on this node"
             option = " --verify" if word == VERIFICATION else ""
             again = f"`osvc-ha backup {self.path}{option}`"
             if self._has_failed(task):
-                found.append(f"the {word} failed {self._ago(task.failed)} ({task.error}); {last}; fix that, and run {again}")
+                found.append(f"the {word} failed {self._spell_age(task.failed)} ({task.error}); {last}; fix that, and run {again}")
             if task.pid and self.now > task.hangs_from:
                 found.append(f"the {word} has run for {spoken(self.now - task.began)}; {last}; if it hangs, end it: `kill {task.pid}`")
-            if word == BACKUP and not found and self.now > (self._due(task, word) or self.now):
+            due = self._find_due_time(task, word)
+            if word == BACKUP and not found and due is not None and self.now > due:
                 found.append(f"no backup has run for more than {spoken(self.max_age)}; {last}; check its schedule, and run {again}")
         return tuple(found)
 
     def measures(self) -> Measures:
-        """They do not depend on the time, so they stay true in a file."""
+        """Return the metrics. They do not depend on the time, so they stay true in a file."""
         found = []
-        for word, task in self._tasks():
-            numbers = {"backup_good_timestamp_seconds": task.ended or None, "backup_due_timestamp_seconds": self._due(task, word)}
+        for word, task in self._list_tasks():
+            numbers = {"backup_good_timestamp_seconds": task.ended or None, "backup_due_timestamp_seconds": self._find_due_time(task, word)}
             numbers["backup_failed"] = self._has_failed(task) if task != Task() else None
             found += [Measure(name, value, {"task": word}) for name, value in numbers.items() if value is not None]
         return tuple(found)
 
-    def _tasks(self) -> Iterator[Tuple[str, Task]]:
+    def _list_tasks(self) -> Iterator[Tuple[str, Task]]:
         return zip((BACKUP, VERIFICATION), (self.backup, self.verification))
 
     def _has_failed(self, task: Task) -> bool:
-        """Once another node takes the backups, that node answers for them."""
+        """Has the last one failed? Once another node takes the backups, that node answers for them."""
         return task.failed > self.backup.passed
 
-    def _due(self, task: Task, word: str) -> Optional[float]:
+    def _find_due_time(self, task: Task, word: str) -> Optional[float]:
         if task.pid:
             return task.hangs_from
-        return (max(task.ended, task.passed) or self.since) + self.max_age if self.max_age and word == BACKUP else None
+        if word != BACKUP or not self.max_age:
+            return None
+        last = max(task.ended, task.passed) or self.since
+        return last + self.max_age
 
-    def _ago(self, time: float) -> str:
+    def _spell_age(self, time: float) -> str:
         return f"{spoken(max(0.0, self.now - time))} ago"
 
 
-def max_age(service: Optional[Object]) -> float:
+def read_max_age(service: Optional[Object]) -> float:
     """Return the seconds after which the service misses a backup; 0 when it expects none. A value that is no number counts as none."""
     if service is None:
         return 0.0
@@ -124,7 +128,9 @@ def max_age(service: Optional[Object]) -> float:
     if re.fullmatch(r"[0-9]{1,6}", hours):
         return int(hours) * HOUR
     schedule = schedule_of(service)
-    return HOUR * (DAILY_HOURS if DAILY.match(schedule) else OTHER_HOURS) if schedule else 0.0
+    if not schedule:
+        return 0.0
+    return HOUR * (DAILY_HOURS if DAILY.match(schedule) else OTHER_HOURS)
 
 
 def schedule_of(service: Object) -> str:

@@ -80,7 +80,7 @@ def _share(lab: Lab, one: Followed) -> float:
         began, cluster = time.monotonic(), source.read()
         actual = reconcile(SYSTEM, one.config, cluster, Verb.FOLLOW, lab.host).actual
         health, between = judge(SYSTEM, one.config, cluster, actual), time.monotonic()
-        fields.noting(lambda cluster=cluster: cluster)()
+        fields.wrap_reader(lambda cluster=cluster: cluster)()
         meter.look(one, cluster, actual, began)
         meter.count("redis", between - began, False, health)
         fields.format(logging.makeLogRecord({"msg": "redis: ok again"}))

@@ -24,6 +24,6 @@ def verdicts(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keyword
             # The resource's own status reports a wrong keyword.
             with suppress(ConfigError):
                 config = system.parse({**dict(keywords.items() - usual), "path": path})
-                found = history.verdict(system, config, cluster, None, host)
+                found = history.judge_backups(system, config, cluster, None, host)
                 if found and cluster.local in cluster.object(path).placed():
                     yield found

@@ -20,7 +20,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.deadline import TooLate, alarm
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.node.follower.probes import links_of, places_of
+from osvc_ha.node.follower.probes import list_places, measure_links
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.plugins.sentinel.endpoints import resolve
 
@@ -34,8 +34,8 @@ PING_SECONDS = 3.0
 def read_links(cluster: Cluster, host: Host) -> Links:
     """Probe the links to the nodes that the agent hears."""
     cluster = replace(cluster, resolved=resolve_addresses(unlabelled(cluster), host))
-    measured = tuple(link for link in links_of(cluster) if link.node in cluster.alive())
-    places = places_of(cluster)
+    measured = tuple(link for link in measure_links(cluster) if link.node in cluster.alive())
+    places = list_places(cluster)
     answering = [link.node for link in measured if link.round_trip is not None]
     lost = of_each(lambda node: _too_large(places[node][0], host), answering)
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})

@@ -80,7 +80,10 @@ def end_job(name: str, host: Host) -> None:
 
 
 def _sync_job(name: str, host: Host) -> None:
-    """A thread cannot be killed. So a job that does not end costs the process, and the next process goes on with the other jobs."""
+    """Have the node process compare a job with its file.
+
+    A thread cannot be killed. So a job that does not end costs the process, and the next process goes on with the other jobs.
+    """
     try:
         with closing(calls.Connection()) as connection:
             # A process that has just ended runs no job any more, and the next one reads the files.

@@ -13,7 +13,7 @@ from osvc_ha.agents.feed import Feed, is_unsettled
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.sources import surroundings
 from osvc_ha.agents.sources.containers import Engines
-from osvc_ha.agents.sources.last_labels import addresses_recalled, containers_recalled, recalled
+from osvc_ha.agents.sources.last_labels import recall_addresses, recall_containers, recall_labels
 from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.types import Cluster
@@ -84,7 +84,7 @@ class Source:
         if self._snapshot is not None:
             return self._piped or self._load_snapshot(self._snapshot)
         self._asked = self._host.now()
-        cluster = recalled(self._feed.read(), self._host)
+        cluster = recall_labels(self._feed.read(), self._host)
         return self.add_containers(replace(cluster, resolved=self._resolve_addresses(cluster)))
 
     def add_containers(self, cluster: Cluster) -> Cluster:
@@ -95,7 +95,7 @@ class Source:
                 LOG.warning("%s", problem.message)
         self.problems = problems
         # If an engine does not answer, its containers may still run, so the last known ones are used.
-        return replace(cluster, containers=containers_recalled(cluster, containers, not problems, self._host))
+        return replace(cluster, containers=recall_containers(cluster, containers, not problems, self._host))
 
     def _load_snapshot(self, snapshot: Path) -> Cluster:
         """Load a snapshot unchanged, so that the same file gives the same plan on every machine."""
@@ -110,7 +110,7 @@ class Source:
         names = tuple(sorted(name for name, node in cluster.nodes.items() if not node.address))
         if names != self._resolved_for or time.monotonic() >= self._resolve_at:
             found = surroundings.resolve_addresses(names, self._host)
-            self._resolved = addresses_recalled(cluster, found, names, self._host)
+            self._resolved = recall_addresses(cluster, found, names, self._host)
             self._resolved_for = names
             self._resolve_at = time.monotonic() + RESOLVE_AGAIN
         return self._resolved

@@ -38,12 +38,12 @@ class Recalled(NamedTuple):
 RECALLED_FORMAT = Format(Recalled, 1, in_status=True)
 
 
-def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Cluster:
+def recall_labels(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Cluster:
     """Return the cluster, with the last known labels of silent nodes. Each cluster has a file of its own, because a host may run two.
 
     A file that is broken or cannot be written is no error: the labels of living nodes are still correct.
     """
-    file = _file(cluster, directory, "")
+    file = _locate_file(cluster, directory, "")
     before = _read(file, host).labels
     found = remembering(cluster, before)
     now = {name: dict(node.labels) for name, node in found.nodes.items() if node.labels}
@@ -52,12 +52,12 @@ def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Clust
     return found
 
 
-def containers_recalled(cluster: Cluster, containers: Containers, sure: bool, host: Host, directory: Path = DIRECTORY) -> Containers:
+def recall_containers(cluster: Cluster, containers: Containers, sure: bool, host: Host, directory: Path = DIRECTORY) -> Containers:
     """Return this node's containers, with the last known ones of an engine that does not answer. sure: all engines have answered.
 
     Only containers with osvc_ha labels are stored, with the fields that a snapshot may contain.
     """
-    file = _file(cluster, directory, ".containers")
+    file = _locate_file(cluster, directory, ".containers")
     before = _read(file, host).containers
     if not sure:
         listed = {str(entry.get("Id")) for entry in containers}
@@ -68,7 +68,7 @@ def containers_recalled(cluster: Cluster, containers: Containers, sure: bool, ho
     return containers
 
 
-def addresses_recalled(
+def recall_addresses(
     cluster: Cluster, found: Mapping[str, str], names: Sequence[str], host: Host, directory: Path = DIRECTORY
 ) -> Mapping[str, str]:
     """Map each node to address: as resolved now, else as resolved earlier.
@@ -76,7 +76,7 @@ def addresses_recalled(
     A resolver that is down or does not know a name removes no address. A loopback address replaces no earlier one either: /etc/hosts gives
     one until Tailscale is up.
     """
-    file = _file(cluster, directory, ".addresses")
+    file = _locate_file(cluster, directory, ".addresses")
     before = {name: str(reported.get("address")) for name, reported in _read(file, host).nodes.items()}
     known = {name: address for name, address in before.items() if name in names}
     known.update({name: address for name, address in found.items() if is_loopback(known.get(name, address)) or not is_loopback(address)})
@@ -85,7 +85,7 @@ def addresses_recalled(
     return known
 
 
-def _file(cluster: Cluster, directory: Path, what: str) -> Path:
+def _locate_file(cluster: Cluster, directory: Path, what: str) -> Path:
     return directory / f"{quote(cluster.id or cluster.name, safe='')}{what}.json"
 
 

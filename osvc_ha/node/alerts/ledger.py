@@ -80,7 +80,10 @@ def parse_ledger(text: str) -> Ledger:
 def find_turn(ledger: Ledger, cluster: Cluster, is_behind: bool) -> Turn:
     """Return this node's turn. is_behind: another node has a newer ledger, so this one waits a round longer."""
     line = sorted(cluster.alive(), key=lambda node: (f"{LOST} {node}" in ledger.told, node != ledger.sender, node))
-    return Turn(line.index(cluster.local) + (len(line) if is_behind else 0), len(line))
+    place = line.index(cluster.local)
+    if is_behind:
+        place += len(line)
+    return Turn(place, len(line))
 
 
 def list_changes(
@@ -89,7 +92,8 @@ def list_changes(
     """Return the differences. end: as ``find_ending``, for a key and its node. witnesses: the other living nodes."""
     changes = [Change(key, found.text, True, found.node, found.hold) for key, found in findings.items() if key not in ledger.told]
     for key, node in ledger.told.items():
-        if key not in findings and (ending := end(key, node)):
+        ending = None if key in findings else end(key, node)
+        if ending is not None:
             hold = WITNESS_SECONDS if read_kind(key) == LOST and node in witnesses else ending.hold
             changes.append(Change(key, ending.text, False, node, hold))
     return changes
@@ -101,7 +105,8 @@ class Timers:
     def __init__(self) -> None:
         self._since: Dict[Tuple[str, bool], float] = {}
         self._serial: Optional[int] = None
-        self._written_at = self._tried_at = -math.inf
+        self._written_at = -math.inf
+        self._tried_at = -math.inf
         self._begun_at = math.inf
 
     def select_due(self, changes: Sequence[Change], ledger: Ledger, turn: Turn, now: float, not_before: float = -math.inf) -> List[Change]:

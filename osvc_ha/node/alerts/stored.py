@@ -77,7 +77,8 @@ class SharedStore:
         self._host = host
         self._text = ""
         self._date: Optional[int] = None
-        self._read_at = self._changed_at = -math.inf
+        self._read_at = -math.inf
+        self._changed_at = -math.inf
 
     def read_text(self, fresh: bool = False) -> str:
         """Return the text; "" without one."""

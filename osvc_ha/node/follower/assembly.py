@@ -37,7 +37,9 @@ class Order(NamedTuple):
         """Return the socket for hooks."""
         of_proxy = (resource.config.runtime_dir for resource in self.followed if resource.system.name == "haproxy")
         home = self.runtime_dir or next(of_proxy, None)
-        return self.poke or (home / "watch.sock" if home else None)
+        if self.poke or not home:
+            return self.poke
+        return home / "watch.sock"
 
 
 class Follower:
@@ -52,11 +54,11 @@ class Follower:
         self._teller = Teller(order.runtime_dir, order.service, host) if order.runtime_dir else None
         self._companions = Companions(host)
         self._meter = Meter(order.service, order.metrics_port, order.metrics_dir, host)
-        self._takeovers = Takeovers(feed.make_own_reader(host), host, self._wake, self._meter.lost)
+        self._takeovers = Takeovers(feed.make_own_reader(host), host, self._wake, self._meter.note_lost_leader)
         self._listener = Listener(self._takeovers.run, self._wake, host)
         self._elections = Elections(self._wake, host)
         self._watch = Watch(
-            fields.noting(self._listener.marking(feed.read_settled)),
+            fields.wrap_reader(self._listener.mark_silent_nodes(feed.read_settled)),
             order.followed,
             host,
             order.resync,
@@ -85,7 +87,7 @@ class Follower:
         self._watch.wake()
 
     def _hear_hook(self) -> None:
-        """The hook may come from Sentinel, so the fast paths look at once, without waiting for the agent."""
+        """Wake the loop. The hook may come from Sentinel, so the fast paths look at once, without waiting for the agent."""
         self._companions.look()
         self._feed.look_closely()
         self._watch.wake()

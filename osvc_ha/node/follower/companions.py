@@ -21,7 +21,7 @@ class Companions:
         self._systems: Set[str] = set()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """Every companion follows, and the first HaError is raised afterwards."""
+        """Let every companion follow. The first HaError is raised afterwards."""
         for system in (resource.system for resource in followed):
             if system.name not in self._systems and system.failover.companions:
                 self._all = (*self._all, *system.failover.companions(self._host))
@@ -41,6 +41,6 @@ class Companions:
             companion.look()
 
     def stop(self) -> None:
-        """Every companion ends."""
+        """End every companion."""
         for companion in self._all:
             companion.stop()

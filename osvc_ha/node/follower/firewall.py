@@ -27,7 +27,10 @@ def select_inputs(cluster: Cluster) -> object:
 
 
 def _is_opened_by_label(record: firewall.Record, service: Object) -> bool:
-    """Members need no label to be closed. Their own rules end when it opens their ports, or names them itself."""
+    """Has a label ended these rules?
+
+    Members need no label to be closed. Their own rules end when it opens their ports, or names them itself.
+    """
     words = read_words(service, NODES_ONLY)
     return record.path == service.path or words == [OPEN] or all(str(port) in words for port in record.ports)
 

@@ -19,7 +19,7 @@ JOURNAL = "/run/systemd/journal/socket"
 PRIORITIES = {"debug": 7, "info": 6, "warning": 4}
 
 
-def placement_id(cluster: Cluster) -> str:
+def name_placement(cluster: Cluster) -> str:
     """Return a name for what runs where. Nodes that see the same placement compute the same one, so it needs no messages between them."""
     placed = sorted(
         (path, node) for path, service in cluster.objects.items() for node, instance in service.instances.items() if instance.up
@@ -35,8 +35,8 @@ class Fields(logging.Formatter):
         self._service = service
         self._cluster: Optional[Cluster] = None
 
-    def noting(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
-        """Reads the cluster, and keeps it for the next lines."""
+    def wrap_reader(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
+        """Return a function that reads the cluster, and keeps it for the next lines."""
 
         def noted() -> Cluster:
             self._cluster = read()
@@ -44,15 +44,18 @@ class Fields(logging.Formatter):
 
         return noted
 
-    def of(self, record: logging.LogRecord) -> Dict[str, Any]:
+    def collect_fields(self, record: logging.LogRecord) -> Dict[str, Any]:
         """Return the fields that are known."""
         found = {"at": round(record.created, 3), "from": record.name, "level": record.levelname.lower(), "message": record.getMessage()}
-        where = {"node": self._cluster.local, "placement": placement_id(self._cluster)} if self._cluster else {}
-        return {**found, **where, **({"service": self._service} if self._service else {})}
+        if self._cluster:
+            found.update(node=self._cluster.local, placement=name_placement(self._cluster))
+        if self._service:
+            found["service"] = self._service
+        return found
 
     def format(self, record: logging.LogRecord) -> str:
         """Return one line of JSON."""
-        return json.dumps(self.of(record))
+        return json.dumps(self.collect_fields(record))
 
 
 class _Journal(logging.Handler):
@@ -62,7 +65,7 @@ class _Journal(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Send one record. A journal that is missing or busy holds up no failover: the line is in the log, too."""
-        found = self._fields.of(record)
+        found = self._fields.collect_fields(record)
         known = {"MESSAGE": found.pop("message"), "PRIORITY": PRIORITIES.get(found["level"], 3), "SYSLOG_IDENTIFIER": "osvc-ha"}
         known.update({f"OSVC_HA_{key.upper()}": value for key, value in found.items()})
         text = "".join(f"{key}={' '.join(str(value).split())}\n" for key, value in known.items())
@@ -74,7 +77,7 @@ def make_handlers(form: str, fields: Fields, sink: Optional[TextIO] = None) -> L
     """Return the handlers of a log. form: text, json, or journald for text and fields in the journal. sink: not standard error."""
     handler = logging.StreamHandler(sink)
     handler.setFormatter(fields if form == "json" else logging.Formatter(TEXT))
-    return [handler, *([_Journal(fields)] if form == "journald" else [])]
+    return [handler, _Journal(fields)] if form == "journald" else [handler]
 
 
 def begin_log(form: str, verbose: bool, service: str) -> Fields:

@@ -58,11 +58,11 @@ After = Callable[[Cluster, Sequence[Followed]], None]
 Seen = Callable[[Followed, Cluster, Any, float], None]
 
 
-def ignore(cluster: Cluster, followed: Sequence[Followed]) -> None:
-    """The default ``after``: do nothing."""
+def do_nothing(cluster: Cluster, followed: Sequence[Followed]) -> None:
+    """Do nothing: the default ``after``."""
 
 
-def nobody(cluster: Cluster) -> Sequence[Followed]:
+def list_no_siblings(cluster: Cluster) -> Sequence[Followed]:
     """Return no siblings."""
     return ()
 
@@ -87,9 +87,9 @@ class Watch:
         host: Host,
         resync: float = 60.0,
         settle: float = 0.02,
-        after: After = ignore,
+        after: After = do_nothing,
         tell: Optional[Callable[[str, Mapping[str, Health], Optional[Cluster]], None]] = None,
-        siblings: Callable[[Cluster], Sequence[Followed]] = nobody,
+        siblings: Callable[[Cluster], Sequence[Followed]] = list_no_siblings,
         seen: Sequence[Seen] = (),
         count: Optional[Callable[[str, float, bool, Optional[Health]], None]] = None,
     ) -> None:
@@ -141,7 +141,7 @@ class Watch:
         """Follow until stopped. The first reconcile starts at once, for changes that happened before."""
         self.wake()
         while not self._stopping:
-            self._wait(self._pause())
+            self._wait(self._choose_pause())
             if self._stopping:
                 break
             time.sleep(self._settle)
@@ -160,31 +160,32 @@ class Watch:
             if self._before is not None:
                 cluster = remembering(cluster, {name: node.labels for name, node in self._before.nodes.items()})
         except HaError as error:
-            self._say("cluster", str(error))
+            self._log_problems("cluster", str(error))
             return False
-        for node in sorted({*self._before.alive()} - {*cluster.alive()}) if self._before else ():
-            LOG.info("%s", LOST.format(node))
+        if self._before is not None:
+            for node in sorted({*self._before.alive()} - {*cluster.alive()}):
+                LOG.info("%s", LOST.format(node))
         self._before = cluster
-        self._say("cluster")
-        known = self._look_around(cluster)
+        self._log_problems("cluster")
+        known = self._read_siblings(cluster)
         followed = (*self._followed, *self._more)
         well = all([self._follow(resource, cluster) for resource in followed]) and known
         try:
             self._after(cluster, followed)
         except HaError as error:
-            self._say("after", str(error))
+            self._log_problems("after", str(error))
             return False
-        self._say("after")
+        self._log_problems("after")
         LOG.debug("checked %d objects in %.0f ms: %s", len(cluster.objects), 1000 * (time.monotonic() - began), well)
         return well
 
-    def _look_around(self, cluster: Cluster) -> bool:
+    def _read_siblings(self, cluster: Cluster) -> bool:
         try:
             self._more = tuple(self._siblings(cluster))
         except HaError as error:
-            self._say("siblings", str(error))
+            self._log_problems("siblings", str(error))
             return False
-        self._say("siblings")
+        self._log_problems("siblings")
         return True
 
     def _follow(self, resource: Followed, cluster: Cluster) -> bool:
@@ -196,20 +197,20 @@ class Watch:
         began = time.monotonic()
         try:
             outcome = reconcile(resource.system, resource.config, cluster, Verb.FOLLOW, self._host, _log_step(name))
-            self._say(name, *outcome.notes)
+            self._log_problems(name, *outcome.notes)
             actual = outcome.actual
             if outcome.steps:
                 self._active_until = time.monotonic() + ACTIVE_SECONDS
         except HaError as error:
             trouble = str(error)
-            self._say(name, trouble)
+            self._log_problems(name, trouble)
         if self._tell is not None or resource.system.failover.servers is not None:
-            self._health[name] = self._judge(resource, cluster, actual, trouble, began)
+            self._health[name] = self._judge_health(resource, cluster, actual, trouble, began)
         if self._count is not None:
             self._count(name, time.monotonic() - began, bool(trouble), self._health.get(name))
         return not trouble
 
-    def _judge(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
+    def _judge_health(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
         """Return the system's health: from the reconcile's last check, or from a new one if there was none. Adds why it is not followed."""
         system = resource.system
         config = resource.config
@@ -235,7 +236,7 @@ class Watch:
             while self._woken.recv(65536):
                 pass
 
-    def _pause(self) -> float:
+    def _choose_pause(self) -> float:
         """Return the seconds until the next check without a wake-up: ``resync``, or less after a failure, increasing with each failure."""
         if not self._failures:
             active = time.monotonic() < self._active_until or any(health.lines for health in self._health.values())
@@ -243,24 +244,24 @@ class Watch:
         longest = min(self._resync, LONGEST_BACK_OFF, FIRST_BACK_OFF * 2.0 ** min(self._failures - 1, 10))
         return longest * random.uniform(0.8, 1.0)
 
-    def _say(self, what: str, *words: str) -> None:
+    def _log_problems(self, what: str, *words: str) -> None:
         """Log each new problem once, and one line when all are solved."""
         before = self._said.get(what, ())
         self._said[what] = words
         for sentence in words:
             if sentence not in before:
-                LOG.warning("%s: %s", what, _one_line(sentence))
+                LOG.warning("%s: %s", what, _join_lines(sentence))
         if before and not words:
             LOG.info("%s: ok again", what)
 
 
 def _log_step(name: str) -> Report:
     def report(step: Step) -> None:
-        LOG.info("%s: %s %s: %s", name, step.do, step.on, _one_line(step.why))
+        LOG.info("%s: %s %s: %s", name, step.do, step.on, _join_lines(step.why))
 
     return report
 
 
-def _one_line(text: str) -> str:
+def _join_lines(text: str) -> str:
     """Return a program's message as one line."""
     return " ".join(text.split())

@@ -49,8 +49,8 @@ class Meter:
         self._leaderless: Dict[str, Tuple[float, float]] = {}
         self._outages: Dict[str, float] = {}
 
-    def lost(self, name: str, since: float) -> None:
-        """A group had no leader just now. since: when the leader was lost (time.monotonic)."""
+    def note_lost_leader(self, name: str, since: float) -> None:
+        """Note that a group had no leader just now. since: when the leader was lost (time.monotonic)."""
         self._leaderless[name] = min(since, self._leaderless.get(name, (since,))[0]), time.monotonic()
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
@@ -59,15 +59,12 @@ class Meter:
             return
         name = resource.system.name
         self._looks[name] = resource, cluster, actual
-        if (
-            name in self._leaderless
-            and began >= self._leaderless[name][1]
-            and Measure("has_leader", 1) in _measures(resource, cluster, actual)
-        ):
+        had_no_leader = name in self._leaderless and began >= self._leaderless[name][1]
+        if had_no_leader and Measure("has_leader", 1) in _compute_measures(resource, cluster, actual):
             self._outages[name] = began - self._leaderless.pop(name)[0]
 
     def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
-        """One reconcile has ended."""
+        """Count a reconcile that has ended."""
         more = {"reconciles_total": 1, "reconcile_failures_total": failed, "reconcile_seconds_total": seconds}
         counts = {key: self._counts.get(name, {}).get(key, 0) + value for key, value in more.items()}
         status = {"up": health.status is Status.UP, "warnings": len(health.lines)} if health else {}
@@ -76,8 +73,8 @@ class Meter:
         if health and health.status is Status.UNDEF:
             self._looks.pop(name, None)
         # A group without a leader has a warning, so the usual reconcile computes nothing.
-        elif health and health.lines and name in self._looks and Measure("has_leader", 0) in _measures(*self._looks[name]):
-            self.lost(name, time.monotonic() - seconds)
+        elif health and health.lines and name in self._looks and Measure("has_leader", 0) in _compute_measures(*self._looks[name]):
+            self.note_lost_leader(name, time.monotonic() - seconds)
 
     def page(self) -> str:
         """Return this follower's metrics, as text."""
@@ -90,10 +87,11 @@ class Meter:
     def _list_measures(self) -> List[Measure]:
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
         for name, seen in self._looks.copy().items():
-            found.setdefault(name, []).extend(_measures(*seen))
+            found.setdefault(name, []).extend(_compute_measures(*seen))
             resource, cluster, actual = seen
-            backups = history.verdict(resource.system, resource.config, cluster, actual, self._host)
-            found[name].extend(backups.measures() if backups else ())
+            backups = history.judge_backups(resource.system, resource.config, cluster, actual, self._host)
+            if backups:
+                found[name].extend(backups.measures())
         for name, certificates in self._certificates.copy().items():
             found.setdefault(name, []).extend(measure_expiry(certificates))
         for name, seconds in self._outages.copy().items():
@@ -107,41 +105,43 @@ class Meter:
             _EXPORTED.append(self)
             stack.callback(_EXPORTED.remove, self)
             if self._port:
-                _serve(self._port, self._choose_page, stack)
+                _serve_metrics(self._port, self._choose_page, stack)
             if self._directory:
                 ended = threading.Event()
                 name = short_name(self._service or "watch")
-                thread = Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
+                thread = Thread(target=self._write_file, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
                 thread.start()
                 stack.callback(thread.join)
                 stack.callback(ended.set)
             yield
 
-    def _write(self, file: Path, ended: threading.Event) -> None:
-        """A follower that is stopped removes its file. One that dies leaves it, and its age raises an alert."""
+    def _write_file(self, file: Path, ended: threading.Event) -> None:
+        """Keep the file current. A follower that is stopped removes its file. One that dies leaves it, and its age raises an alert."""
         written = None
         said = ""
         while not ended.wait(WRITE_EVERY):
-            if (counts := self._counts.copy()) != written:
+            counts = self._counts.copy()
+            if counts != written:
                 try:
                     self._host.replace(file, self.page(), 0o644)
                     written = counts
                     said = ""
                 except HaError as error:
                     if str(error) != said:
-                        LOG.warning("metrics: %s", said := str(error))
+                        said = str(error)
+                        LOG.warning("metrics: %s", said)
         with suppress(HaError):
             self._host.remove(file)
 
 
-def _measures(resource: Followed, cluster: Cluster, actual: Any) -> Measures:
+def _compute_measures(resource: Followed, cluster: Cluster, actual: Any) -> Measures:
     with suppress(HaError):
         if resource.system.reporting.measures:
             return resource.system.reporting.measures(actual, resource.system.desired(resource.config, cluster, Verb.FOLLOW))
     return ()
 
 
-def _serve(port: int, page: Callable[[str], str], stack: ExitStack) -> None:
+def _serve_metrics(port: int, page: Callable[[str], str], stack: ExitStack) -> None:
     # Not at the top: most followers would carry it for nothing.
     from http.server import BaseHTTPRequestHandler
     from socketserver import TCPServer

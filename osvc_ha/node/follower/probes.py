@@ -32,7 +32,7 @@ TICK = 0.002
 Places = Mapping[str, Tuple[str, int]]
 
 
-def places_of(cluster: Cluster) -> Places:
+def list_places(cluster: Cluster) -> Places:
     """Map each node to where to probe it, for the nodes on other machines."""
     found = {}
     for name, node in cluster.nodes.items():
@@ -63,7 +63,9 @@ def probe(places: Places, count: int) -> Dict[str, List[float]]:
                 watch.unregister(number)
                 node, sent, at = waiting.pop(number)
                 with sent:
-                    found[node] += _round_trip(sent, max(0.0, unanswered - at))
+                    trip = _read_round_trip(sent, max(0.0, unanswered - at))
+                if trip is not None:
+                    found[node].append(trip)
             unanswered = now
     for node, trips in found.items():
         for seconds in trips:
@@ -71,15 +73,20 @@ def probe(places: Places, count: int) -> Dict[str, List[float]]:
     return found
 
 
-def _round_trip(sent: socket.socket, at_least: float) -> List[float]:
-    """The kernel does not time a refusal. at_least: for how long the request was seen unanswered, which a busy machine cannot inflate."""
+def _read_round_trip(sent: socket.socket, at_least: float) -> Optional[float]:
+    """Return the seconds of a request's round trip; None if it has failed.
+
+    The kernel does not time a refusal. at_least: for how long the request was seen unanswered, which a busy machine cannot inflate.
+    """
     code = sent.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-    return [distance.of_connection(sent)] if code == 0 else [at_least] if code == errno.ECONNREFUSED else []
+    if code == 0:
+        return distance.of_connection(sent)
+    return at_least if code == errno.ECONNREFUSED else None
 
 
-def links_of(cluster: Cluster) -> Tuple[Link, ...]:
+def measure_links(cluster: Cluster) -> Tuple[Link, ...]:
     """Return the links from this node, measured now."""
-    found = probe(places_of(cluster), PROBES).items()
+    found = probe(list_places(cluster), PROBES).items()
     return tuple(Link(node, 1000 * sorted(trips)[len(trips) // 2] if trips else None, PROBES, PROBES - len(trips)) for node, trips in found)
 
 
@@ -93,8 +100,8 @@ class Surveyor:
         self._thread: Optional[Thread] = None
 
     def follow(self, cluster: Cluster) -> None:
-        """The thread begins when there is a node on another machine."""
-        self._places = places_of(cluster)
+        """Take over the nodes to probe. The thread begins when there is a node on another machine."""
+        self._places = list_places(cluster)
         if self._places and self._thread is None:
             self._thread = Thread(target=self._run, name="survey", daemon=True)
             self._thread.start()

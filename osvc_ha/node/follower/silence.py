@@ -78,7 +78,8 @@ class _Node:
         self.patience: float = resource.config.node_silence
         self.hearing = Hearing()
         # Until it is heard again.
-        self.replacing = self.shared = False
+        self.replacing = False
+        self.shared = False
         self._missed = False
         self._where = resolve(*place)
         self._probe = Probe(self._where)
@@ -160,8 +161,8 @@ class Listener:
         self._needed.set()
         self._thread.join()
 
-    def marking(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
-        """Reads the cluster, and says which nodes are silent for a majority: no check waits for their answers."""
+    def mark_silent_nodes(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
+        """Return a function that reads the cluster, and marks the nodes that are silent for a majority: no check waits for them."""
 
         def marked() -> Cluster:
             cluster = read()
@@ -186,16 +187,17 @@ class Listener:
         if former is not None and head not in (former.name, cluster.local) and former.is_awaited:
             former.hang_up(self._host)
         nodes = {key: node for key, node in self._nodes.items() if key[0] != name}
-        for other in cluster.own_scope(resource.config.path) if neighbours.hangs_up else (head,):
+        others = cluster.own_scope(resource.config.path) if neighbours.hangs_up else (head,)
+        for other in others:
             try:
                 if other != cluster.local:
-                    nodes[name, other] = self._node(resource, neighbours, other, cluster)
+                    nodes[name, other] = self._keep_node(resource, neighbours, other, cluster)
             except OSError as error:
                 LOG.warning("%s: cannot listen to %s: %s", name, other, error)
         self._nodes = nodes
         self._needed.set()
 
-    def _node(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
+    def _keep_node(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
         """Return the one that is listened to already, if it is still the same."""
         known = self._nodes.get((resource.system.name, name))
         place = neighbours.place(resource.config, cluster, name)
@@ -224,14 +226,14 @@ class Listener:
                 node.beat(now)
                 if node.is_lost and not node.replacing:
                     node.replacing = True
-                    Thread(target=self._replace, args=(node,), name=f"replace {node.name}").start()
+                    Thread(target=self._replace_leader, args=(node,), name=f"replace {node.name}").start()
 
     def _hang_up(self, node: _Node) -> None:
         while node.is_lost and not self._ended.is_set():
             node.hang_up(self._host)
             self._ended.wait(HANG_UP_SECONDS)
 
-    def _replace(self, node: _Node) -> None:
+    def _replace_leader(self, node: _Node) -> None:
         """Ask the members that are left until a majority shares the silence. Then, in this node's turn, have a leader replaced."""
         resource = node.one
         name = node.one.system.name

@@ -50,7 +50,7 @@ class Takeovers:
         self._read = read
         self._host = host
         self._wake = wake
-        self._deaths = Deaths(self._died, host)
+        self._deaths = Deaths(self._note_death, host)
         self._followed: Dict[str, Followed] = {}
         self._seen: Dict[str, Tuple[Cluster, Any]] = {}
         self._cluster: Optional[Cluster] = None
@@ -79,7 +79,7 @@ class Takeovers:
         if not self._deaths.watch(name, pids, began):
             self._wake()
         if first and system.failover.takes_over and not (pids and all(pids)):
-            self._begin(resource, "a server does not run at the follower's first check")
+            self._begin_takeover(resource, "a server does not run at the follower's first check")
 
     def run(self, resource: Followed, why: str, lost: Collection[str] = ()) -> bool:
         """Run one TAKEOVER now, and log in one line what was asked, or why nothing was. Returns True when anything was asked.
@@ -95,7 +95,9 @@ class Takeovers:
         with self._running:
             began = time.monotonic()
             try:
-                reasons = reconcile(resource.system, resource.config, self._now(lost), Verb.TAKEOVER, self._host, steps.append).notes
+                reasons = reconcile(
+                    resource.system, resource.config, self._read_cluster(lost), Verb.TAKEOVER, self._host, steps.append
+                ).notes
             except HaError as error:
                 trouble = f"; {error}"
         asked = [step.line for step in steps if not step.theirs]
@@ -106,14 +108,14 @@ class Takeovers:
             self._replaced(resource.system.name, began - (resource.config.node_silence if lost else 0.0))
         return bool(asked)
 
-    def _died(self, name: str, pid: int) -> None:
-        self._begin(self._followed[name], f"process {pid} has ended")
+    def _note_death(self, name: str, pid: int) -> None:
+        self._begin_takeover(self._followed[name], f"process {pid} has ended")
 
-    def _begin(self, resource: Followed, why: str) -> None:
+    def _begin_takeover(self, resource: Followed, why: str) -> None:
         # No daemon thread: the process ends after it.
-        Thread(target=self._replace, args=(resource, why), name=f"takeover {resource.system.name}").start()
+        Thread(target=self._replace_server, args=(resource, why), name=f"takeover {resource.system.name}").start()
 
-    def _replace(self, resource: Followed, why: str) -> None:
+    def _replace_server(self, resource: Followed, why: str) -> None:
         soon = threading.Timer(WAKE_AFTER, self._wake)
         soon.start()
         try:
@@ -130,7 +132,7 @@ class Takeovers:
             soon.cancel()
             self._wake()
 
-    def _now(self, lost: Collection[str]) -> Cluster:
+    def _read_cluster(self, lost: Collection[str]) -> Cluster:
         """Return the cluster now. While the agent does not answer, the one of the loop's last check."""
         last = self._cluster
         assert last is not None, "the loop has not checked yet"

@@ -41,10 +41,11 @@ class Unfollowed:
         self._reported &= now
         for server in now - self._reported:
             if identity(server.pid, self._host) != server.begun:
-                self._died(server)
+                self._note_death(server)
             elif self._watched.get(server.pid) != server:
                 self._watched[server.pid] = server
-                self._deaths = self._deaths or Deaths(lambda _, pid: self._died(self._watched[pid]), self._host).__enter__()
+                if self._deaths is None:
+                    self._deaths = Deaths(lambda _, pid: self._note_death(self._watched[pid]), self._host).__enter__()
                 self._deaths.watch(server.rid, [server.pid], time.monotonic())
 
     def stop(self) -> None:
@@ -53,12 +54,15 @@ class Unfollowed:
             self._deaths.__exit__()
         self._deaths = None
 
-    def _died(self, server: Server) -> None:
+    def _note_death(self, server: Server) -> None:
         self._reported.add(server)
-        Thread(target=self._tell, args=(server,), name="tell a death", daemon=True).start()
+        Thread(target=self._tell_agent, args=(server,), name="tell a death", daemon=True).start()
 
-    def _tell(self, server: Server) -> None:
-        """Not down but a warning: for a resource that is down, an agent would skip the stop, and children of the server may still live."""
+    def _tell_agent(self, server: Server) -> None:
+        """Report a death to the agent.
+
+        Not down but a warning: for a resource that is down, an agent would skip the stop, and children of the server may still live.
+        """
         try:
             assert self._cluster is not None
             if server in servers.named(self._host) and self._cluster.runs(server.service, self._cluster.local):

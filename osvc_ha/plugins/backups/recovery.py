@@ -39,7 +39,7 @@ class Order(NamedTuple):
 
 
 class Recovery(NamedTuple):
-    """Each function gets the system's Config and the Cluster first.
+    """Holds the functions by which survivors go on. Each function gets the system's Config and the Cluster first.
 
     loss: what is lost, as a sentence. refusal: why nothing may be forced now, or "". holding: of this node.
     orders: for these survivors, the one with the newest data first. The lost nodes have left the cluster by then.
@@ -74,7 +74,8 @@ def by_us(node: str, *words: str, patience: float = 0.0) -> Order:
 
 def set_aside(node: str, folder: Path) -> Order:
     """Rename a directory, if it is there. An earlier one of the new name is kept too."""
-    old, new = (shlex.quote(f"{folder}{suffix}") for suffix in ("", ".before-recovery"))
+    old = shlex.quote(str(folder))
+    new = shlex.quote(f"{folder}.before-recovery")
     return Order(node, f"test ! -e {old} || mv --backup=numbered -T {old} {new}")
 
 

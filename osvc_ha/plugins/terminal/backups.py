@@ -50,7 +50,7 @@ def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECO
 
     name = record_task(asked, BACKUP, work, seconds)
     if name is None:
-        _write(asked, BACKUP, passed=host.now(), to=node)
+        _update_record(asked, BACKUP, passed=host.now(), to=node)
     return node, name
 
 
@@ -58,17 +58,18 @@ def record_task(asked: options.Asked, word: str, work: Callable[[], Optional[str
     """Do a task, and note how it ends. work: returns the name of the backup, or None when there was nothing to do."""
     host = asked.host
     began = asked.host.now()
-    if running := history.read(asked.config, word, host).pid:
+    running = history.read(asked.config, word, host).pid
+    if running:
         raise ApplyError(f"{asked.config.path}: process {running} still runs the last {word}; wait for it, or end it: `kill {running}`")
-    _write(asked, word, began=began, pid=os.getpid(), identity=identity(os.getpid(), host))
+    _update_record(asked, word, began=began, pid=os.getpid(), identity=identity(os.getpid(), host))
     try:
         with limit_time(word, seconds):
             name = work()
     except (HaError, OSError, KeyboardInterrupt) as error:
-        _write(asked, word, pid=0, failed=host.now(), error=describe_error(error))
+        _update_record(asked, word, pid=0, failed=host.now(), error=describe_error(error))
         raise
     good = {"failed": 0.0, "error": "", "ended": host.now(), "seconds": host.now() - began, "name": name, "node": asked.cluster.local}
-    _write(asked, word, pid=0, **(good if name else {}))
+    _update_record(asked, word, pid=0, **(good if name else {}))
     return name
 
 
@@ -77,15 +78,18 @@ def describe_error(error: BaseException) -> str:
     return " ".join(clean(without_secrets(str(error))).split())[:LONGEST_ERROR] or "stopped"
 
 
-def _write(asked: options.Asked, word: str, **changes: Any) -> None:
+def _update_record(asked: options.Asked, word: str, **changes: Any) -> None:
     system = asked.system
     config = asked.config
     host = asked.host
     history.write(config, word, history.read(config, word, host)._replace(**changes), host)
     path = full_path(config.path)
     folder = asked.cluster.object(path).env.get("metrics_dir", "")
-    # Such a system has no follower that would export them.
-    if folder and system.follows is Follows.NOTHING and (found := history.verdict(system, config, asked.cluster, None, host)):
+    # A system with a follower has that export its metrics.
+    if not folder or system.follows is not Follows.NOTHING:
+        return
+    found = history.judge_backups(system, config, asked.cluster, None, host)
+    if found is not None:
         own = found.measures() if os.path.isdir(config.directory) else ()
         page = render(measure._replace(labels={"path": path, "system": system.name, **measure.labels}) for measure in own)
         with suppress(ApplyError):
@@ -94,7 +98,7 @@ def _write(asked: options.Asked, word: str, **changes: Any) -> None:
 
 @contextmanager
 def limit_time(word: str, seconds: int) -> Iterator[None]:
-    """ApplyError after these seconds or SIGTERM, when the programs that were started have been ended."""
+    """Raise ApplyError after these seconds or SIGTERM, when the programs that were started have been ended."""
 
     def end(number: int, _: object) -> None:
         late = number == signal.SIGALRM

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, List, Tuple
+from typing import Any, List, Optional, Tuple
 
 import click
 
@@ -42,19 +42,19 @@ class Table:
         """Yield the lines for a width in columns."""
         *fixed, last = (max(map(_measure_cell, column)) for column in zip(self._titles, *self._rows))
         left = width - 1 - sum(fixed) - len(GAP) * len(fixed)
-        if last > left and not self._fits(left):
-            yield from self._stacked(width)
+        if last > left and not self._can_wrap(left):
+            yield from self._stack_rows(width)
             return
         yield ""
-        yield self._joined(self._titles, fixed)
+        yield self._join_cells(self._titles, fixed)
         yield " " + "─" * min(sum(fixed) + len(GAP) * len(fixed) + min(last, left), max(PIPED_WIDTH, len(fixed)) - 1)
         for row in self._rows:
             first, *more = _wrap_text(row[-1], left)
-            yield self._joined((*row[:-1], first), fixed)
-            yield from (self._joined((*("" for _ in fixed), line), fixed) for line in more)
+            yield self._join_cells((*row[:-1], first), fixed)
+            yield from (self._join_cells((*("" for _ in fixed), line), fixed) for line in more)
         yield ""
 
-    def _fits(self, left: int) -> bool:
+    def _can_wrap(self, left: int) -> bool:
         """Can the last column be wrapped between words?"""
         return left >= LEAST_PROSE and all(
             _measure_text(word) <= left
@@ -64,11 +64,11 @@ class Table:
             for word in line.split()
         )
 
-    def _joined(self, cells: Sequence[str], widths: Sequence[int]) -> str:
+    def _join_cells(self, cells: Sequence[str], widths: Sequence[int]) -> str:
         padded = [cell + " " * (width - _measure_text(cell)) for cell, width in zip(cells, widths)]
         return (" " + GAP.join((*padded, cells[-1]))).rstrip()
 
-    def _stacked(self, width: int) -> Iterator[str]:
+    def _stack_rows(self, width: int) -> Iterator[str]:
         """Yield each row as its first cell, followed by the others with their titles, several per line if they fit."""
         yield ""
         yield f"{self._titles[0]}:"
@@ -95,9 +95,9 @@ class Table:
 
 
 class Sheet:
-    """The output of a page. width: 0 for the terminal's (or COLUMNS); unlimited in a pipe."""
+    """The output of a page. width: None for the terminal's (or COLUMNS); unlimited in a pipe."""
 
-    def __init__(self, width: int = 0) -> None:
+    def __init__(self, width: Optional[int] = None) -> None:
         self._width = width or shutil.get_terminal_size((UNLIMITED, 24)).columns
         self._lines: List[str] = []
 
@@ -151,7 +151,7 @@ def list_listener_rows(found: Discovery) -> list[dict[str, Any]]:
             "source": listener.source,
             "port": listener.port,
             "target_port": listener.target_port,
-            "check": listener.check.name + (f":{listener.http_path}" if listener.http_path else ""),
+            "check": f"{listener.check.name}:{listener.http_path}" if listener.http_path else listener.check.name,
             "nodes": {name: where.value for name, where in listener.nodes},
             **({"target_host": listener.target_host} if listener.target_host else {}),
         }

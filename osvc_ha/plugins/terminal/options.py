@@ -72,7 +72,7 @@ def _load_yaml(file: Path, text: str) -> Any:
 
 
 def _make_loader() -> Any:
-    """YAML's safe loader, except that numbers and dates stay text."""
+    """Return YAML's safe loader, except that numbers and dates stay text."""
     import yaml
 
     class Plain(yaml.SafeLoader):
@@ -87,7 +87,9 @@ def _make_loader() -> Any:
 def _spell_value(value: object, where: str) -> str:
     if isinstance(value, (dict, list)):
         raise ConfigError(f"{where}: should be a single value, not a list or a mapping")
-    return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value).strip()
+    if value is None:
+        return ""
+    return str(value).lower() if isinstance(value, bool) else str(value).strip()
 
 
 __all__ = [
@@ -226,7 +228,7 @@ class Wanted:
         self._host = host
         self._frozen = frozen
         for system in self._systems:
-            own = self._own(system.name)
+            own = self._merge_own_keywords(system.name)
             try:
                 system.parse(own)
             except ConfigError as error:
@@ -236,18 +238,18 @@ class Wanted:
 
     def of(self, cluster: Cluster, reader: Source) -> list[Tuple[System[Any, Any, Any], Any]]:
         """Return each system with its Config. HaError when something is wrong."""
-        return [(system, system.parse(self._given(system, cluster, reader))) for system in self._systems]
+        return [(system, system.parse(self._gather_keywords(system, cluster, reader))) for system in self._systems]
 
     def _is_complete(self, name: str) -> bool:
         """Are the keywords complete, from the settings or with --set path=?"""
         return not self._service and (name in self._settings or "path" in self._said[name])
 
-    def _own(self, name: str) -> dict[str, str]:
+    def _merge_own_keywords(self, name: str) -> dict[str, str]:
         return {**self._settings.get(name, {}), **self._said[name]}
 
-    def _given(self, system: System[Any, Any, Any], cluster: Cluster, reader: Source) -> dict[str, str]:
+    def _gather_keywords(self, system: System[Any, Any, Any], cluster: Cluster, reader: Source) -> dict[str, str]:
         if self._is_complete(system.name):
-            return self._own(system.name)
+            return self._merge_own_keywords(system.name)
         from osvc_ha.agents.siblings import find_resources
         from osvc_ha.plugins.terminal import service as services
 
@@ -265,14 +267,14 @@ class Wanted:
             said = services.read_service_keywords(system, path, rid, evaluated, None if self._frozen else self._host)
             return {**said, **self._said[system.name]}
         try:
-            system.parse(self._own(system.name))
+            system.parse(self._merge_own_keywords(system.name))
         except ConfigError as error:
             if not found:
                 raise
             raise ConfigError(
                 f"{system.name}: several services have it; choose --service {' or --service '.join(path for path, _ in found)}"
             ) from error
-        return self._own(system.name)
+        return self._merge_own_keywords(system.name)
 
 
 def load_systems(
@@ -298,7 +300,10 @@ def split_pairs(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[st
             raise ConfigError(f"--set {pair}: {prefix} is not one of the named systems ({', '.join(names)})")
         if not dot and len(names) > 1:
             raise ConfigError(f"--set {pair}: name the system too, for example {names[0]}.{pair}")
-        given[prefix if dot else names[0]][keyword if dot else name] = value
+        if dot:
+            given[prefix][keyword] = value
+        else:
+            given[names[0]][name] = value
     return given
 
 

@@ -84,7 +84,8 @@ def progress() -> Callable[[str], None]:
 
     A line that ends with a carriage return is a count on its way. On a terminal the next line replaces it; a log gets it only now and then.
     """
-    began = printed_at = time.monotonic()
+    began = time.monotonic()
+    printed_at = began
     is_terminal = sys.stderr is not None and sys.stderr.isatty()
     count = ""
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from typing import Dict, List
 
 from osvc_ha.agents.service_login import Sec
-from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION, Task, Verdict, max_age
+from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION, Task, Verdict, read_max_age
 from osvc_ha.cluster.projects import list_projects, locate_scheduler
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -34,7 +34,7 @@ def judge_backups(project: str, cluster: Cluster, host: Host) -> Verdict:
     """Return how a project's backups stand."""
     tasks = (_read_task(project, word, cluster, host) for word in (BACKUP, VERIFICATION))
     now = host.now()
-    oldest = max_age(cluster.objects.get(locate_scheduler(project)))
+    oldest = read_max_age(cluster.objects.get(locate_scheduler(project)))
     since = read_value(project, OF_BACKUPS, SINCE, host)
     return Verdict(project, next(tasks), next(tasks), oldest, since or now, now)
 

@@ -89,11 +89,12 @@ class Container:
     @property
     def restart(self) -> str:
         """Its policy in the words of `restart`; "" without one. Compose prefers `deploy.restart_policy`."""
-        if not (policy := self.fields.get("deploy", {}).get("restart_policy")):
+        policy = self.fields.get("deploy", {}).get("restart_policy")
+        if not policy:
             return str(self.fields.get("restart") or "")
-        return {"none": "no", "no": "no", "on-failure": f"on-failure:{policy.get('max_attempts', 0)}"}.get(
-            policy.get("condition"), "always"
-        )
+        if policy.get("condition") == "on-failure":
+            return f"on-failure:{policy.get('max_attempts', 0)}"
+        return "no" if policy.get("condition") in ("none", "no") else "always"
 
     @property
     def may_end(self) -> bool:
@@ -116,13 +117,13 @@ class Container:
         return other is not self and bool(self.joins or set(self.fields.get("networks", ())) & set(other.fields.get("networks", ())))
 
 
-def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Container]:
+def describe_containers(project: Project, services: Mapping[str, Any]) -> Dict[str, Container]:
     """Describe these services of a project."""
-    found = {name: _container(name, fields, project) for name, fields in sorted(services.items())}
+    found = {name: _describe_container(name, fields, project) for name, fields in sorted(services.items())}
     for name, _, alias in (link.partition(":") for fields in services.values() for link in fields.get("links", ())):
         if name in found and alias not in ("", *found[name].aliases):
             found[name].aliases.append(alias)
-    words = {name: set(WORD.findall("\n".join(_texts(container)).lower())) for name, container in found.items()}
+    words = {name: set(WORD.findall("\n".join(_list_texts(container)).lower())) for name, container in found.items()}
     named = dict[str, List[Container]]()
     used = set[str]().union(*words.values())
     for container in found.values():
@@ -138,7 +139,8 @@ def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Co
         container.calls |= {name for name in (*container.fields.get("depends_on", ()), *container.joins) if name in found}
         own = (other for word in WORD.findall("\n".join(_list_settings(container)).lower()) for other in named.get(word, ()))
         container.needs = {other.name for other in own if container.reaches(other)} | (container.conditions.keys() & found.keys())
-        container.needs |= container.calls if len(container.calls) <= MOST_CALLED else set()
+        if len(container.calls) <= MOST_CALLED:
+            container.needs |= container.calls
     return found
 
 
@@ -147,17 +149,17 @@ def _list_settings(container: Container) -> Iterator[str]:
     yield from (*container.words, *container.fields.get("healthcheck", {}).get("test", ()))
 
 
-def _texts(container: Container) -> Iterator[str]:
+def _list_texts(container: Container) -> Iterator[str]:
     yield from _list_settings(container)
     yield from (file.text for file in container.files.values())
     yield from (value for value in container.labels.values() if "://" in value)
 
 
-def _container(name: str, fields: Mapping[str, Any], project: Project) -> Container:
-    mounts = [_mount(name, entry, project) for entry in fields.get("volumes", ())]
+def _describe_container(name: str, fields: Mapping[str, Any], project: Project) -> Container:
+    mounts = [_describe_mount(name, entry, project) for entry in fields.get("volumes", ())]
     files = {mount.target: project.files[mount.source] for mount in mounts if not mount.writable and mount.source in project.files}
     for kind in ("configs", "secrets"):
-        files.update({target_of(kind, entry): _file(kind, entry, project) for entry in fields.get(kind, ())})
+        files.update({locate_target(kind, entry): _find_file(kind, entry, project) for entry in fields.get(kind, ())})
     more = (alias for network in fields.get("networks", {}).values() for alias in (network or {}).get("aliases", ()))
     qualified = f"{fields['hostname']}.{fields['domainname']}" if fields.get("hostname") and fields.get("domainname") else ""
     aliases = dict.fromkeys(filter(None, (name, fields.get("container_name"), fields.get("hostname"), qualified, *more)))
@@ -168,7 +170,7 @@ def _container(name: str, fields: Mapping[str, Any], project: Project) -> Contai
     return container
 
 
-def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
+def _describe_mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
     source = entry.get("source", "")
     target = entry["target"]
     mount = Mount(entry["type"], source, target, not entry.get("read_only") and source not in TIME)
@@ -178,7 +180,8 @@ def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
     options = {f"volume-opt={key}": value for key, value in volume.get("driver_opts", {}).items()}
     if "bind" in options.get("volume-opt=o", "").split(","):
         return mount._replace(kind="bind", source=options["volume-opt=device"].rstrip("/") or "/")
-    options.update({} if volume.get("driver", "local") == "local" else {"volume-driver": volume["driver"]})
+    if volume.get("driver", "local") != "local":
+        options["volume-driver"] = volume["driver"]
     return mount._replace(source=volume["name"], options=options)
 
 
@@ -187,7 +190,7 @@ def is_within(source: str, outer: str) -> bool:
     return f"{source}/".startswith(f"{outer}/")
 
 
-def target_of(kind: str, entry: Mapping[str, str]) -> str:
+def locate_target(kind: str, entry: Mapping[str, str]) -> str:
     """Return where a container sees one of its configs or secrets."""
     target = entry.get("target") or entry["source"]
     if target.startswith("/"):
@@ -195,8 +198,8 @@ def target_of(kind: str, entry: Mapping[str, str]) -> str:
     return f"/run/secrets/{target}" if kind == "secrets" else f"/{target}"
 
 
-def _file(kind: str, entry: Mapping[str, Any], project: Project) -> File:
-    """Compose mounts a file as it is, and applies mode and owner only to other sources."""
+def _find_file(kind: str, entry: Mapping[str, Any], project: Project) -> File:
+    """Return a config or a secret. Compose mounts a file as it is, and applies mode and owner only to other sources."""
     source = project.document[kind][entry["source"]]
     if source.get("file") in project.files:
         return project.files[source["file"]]

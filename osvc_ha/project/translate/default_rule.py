@@ -18,7 +18,9 @@ def list_default_rules(container: Container, template: str, project: str) -> Dic
     options = [match.groups() for label in container.labels if (match := ROUTER.fullmatch(label))]
     protocols = {label.lower().split(".")[1] for label in container.labels if label.startswith("traefik.")}
     name = _normalize(f"{container.name}_{project}")
-    routers = {router for router, _ in options} or ({name} if "http" in protocols or not protocols & {"tcp", "udp"} else set())
+    routers = {router for router, _ in options}
+    if not routers and ("http" in protocols or not protocols & {"tcp", "udp"}):
+        routers = {name}
     labels = {**container.labels, "com.docker.compose.service": container.name, "com.docker.compose.project": project}
     fields = {"Name": name, "ContainerName": container.fields.get("container_name") or f"{project}-{container.name}-1"}
 

@@ -16,7 +16,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.store_kind import StoreKind
 
 from . import own_image
-from .containers import COMPLETES, Container, containers_of
+from .containers import COMPLETES, Container, describe_containers
 from .own_image import AdoptedStore
 from .project import KEPT, REFUSED, Choices, Entry, Kept, Project, allowed, digest
 
@@ -159,7 +159,7 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
         if name in choices.without or 0 in (fields.get("scale"), fields.get("deploy", {}).get("replicas")):
             report.append(Entry(f"services.{name}", REFUSED, "it has no replica, or --without names it"))
             del services[name]
-    return containers_of(project, services)
+    return describe_containers(project, services)
 
 
 def _adopt_stores(

@@ -28,5 +28,8 @@ def adapt_options(options: Mapping[str, Any], home: str, namespace: str, overrid
     if override:
         proxy = found.pop("proxy", "")
         found.pop("subnet", None)
-        found.update(files=[*found["files"], override], without=[*found.get("without", ()), *filter(None, [proxy])])
+        found["files"] = [*found["files"], override]
+        found["without"] = list(found.get("without", ()))
+        if proxy:
+            found["without"].append(proxy)
     return found

@@ -21,7 +21,7 @@ from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
 
-from .containers import COMPLETES, TIME, Container, Mount, target_of
+from .containers import COMPLETES, TIME, Container, Mount, locate_target
 from .groups import Group
 from .network import NODE_PREFIX, Network
 from .project import CHANGED, KEPT, REFUSED, Choices, File, Keys, Project, digest
@@ -245,7 +245,7 @@ class Resource:
         container = self._container
         for kind in ("configs", "secrets"):
             for entry in self._keys.take(kind) or ():
-                file = container.files[target := target_of(kind, entry)]
+                file = container.files[target := locate_target(kind, entry)]
                 self._mount_file("cfg" if kind == "configs" and self._is_public(entry["source"]) else "sec", target, file)
         for keys, mount in zip(self._keys.each("volumes"), container.mounts):
             self._mount(keys, mount)

@@ -40,7 +40,7 @@ cluster = Cluster("", "", "n1", nodes, {"a/svc/kv": Object("a/svc/kv", ("n1",), 
 listeners, empty = labels.discover(cluster).listeners, project.Project({"name": "a"}, "/")
 store = bindings.access_of(bindings.Binding("a/svc/web", "kv", "a/svc/kv"), cluster, stores.store_listeners(listeners)).store
 choices = project.Choices()
-found = own_image.recognise_server(containers.containers_of(empty, {"db": {"image": "kv"}})["db"], empty, choices)
+found = own_image.recognise_server(containers.describe_containers(empty, {"db": {"image": "kv"}})["db"], empty, choices)
 print(KINDS["kv"].template, store.uri(store.at, "", "", store.database), found.name, GROUPS["kv"][0], _url(store.path, listeners, cluster))
 """
 

@@ -176,13 +176,13 @@ def test_failures_are_retried_ever_less_often(start: Start, caplog: pytest.LogCa
     watch = Watch(cluster, [], Host(), resync=600)
     pauses = []
     for watch._failures in (0, 1, 2, 3, 5, 6, 10_000):
-        pauses.append(watch._pause())
+        pauses.append(watch._choose_pause())
     assert pauses[0] == 600
     for pause, longest in zip(pauses[1:], (1, 2, 4, 16, 30, 30)):
         assert 0.8 * longest <= pause <= longest
     quick = Watch(cluster, [], Host(), resync=0.5)
     quick._failures = 9
-    assert quick._pause() <= 0.5
+    assert quick._choose_pause() <= 0.5
 
 
 def test_a_wake_up_does_not_wait_for_the_back_off(start: Start) -> None:

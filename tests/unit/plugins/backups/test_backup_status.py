@@ -11,7 +11,7 @@ from osvc_ha.admin.doctor.checks.services import backups as doctor
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.doctor.unused import unused_values
 from osvc_ha.admin.doctor.used import used_here
-from osvc_ha.cluster.backup_verdict import BACKUP, HOUR, Task, Verdict, max_age
+from osvc_ha.cluster.backup_verdict import BACKUP, HOUR, Task, Verdict, read_max_age
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import backup_history as history
@@ -74,7 +74,7 @@ def test_the_schedule_says_when_a_backup_is_missed(env, hours):
     """Unless backup_max_age does, which the doctor does not call unused."""
     task = {"task#backup": {"schedule": "{env.backup_schedule}"}} if env else {}
     cluster = cluster_with({"env": env, "app#1": {"type": "haredis"}, **task})
-    assert max_age(cluster.object(PATH)) == hours * HOUR and not unused_values(cluster)
+    assert read_max_age(cluster.object(PATH)) == hours * HOUR and not unused_values(cluster)
 
 
 @pytest.mark.parametrize("name", find_systems("backup"))
