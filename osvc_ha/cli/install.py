@@ -48,7 +48,6 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     of_process = tuple(node_process.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_process:
         node_process.take_step(step, node.host)
-    # After the restart, because a node process of an earlier version would make its own rules again.
     of_firewall = tuple(firewall.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_firewall:
         firewall.take_step(step, node.host)

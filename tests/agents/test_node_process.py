@@ -10,7 +10,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from tests.support.clusters.ha_lab import INGRESS, PID_FILE, TEMPLATES, HaLab
 from tests.support.inputs.planted import until
-from tests.support.inputs.released import RELEASES, unpack
+from tests.support.inputs.released import unpack
 from tests.support.nodes import containers
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(containers.why_not_docker()), reason=containers.why_not_docker())]
@@ -133,23 +133,23 @@ def test_a_move_works_while_the_node_processes_are_killed_or_stopped(lab, signal
     crash_container(lab, heir)
 
 
-def test_a_node_with_a_release_takes_the_application_and_is_upgraded_under_it(lab):
+def test_a_node_with_the_last_release_takes_the_application_and_is_upgraded_under_it(lab):
     """The other nodes have this version. The upgrade restarts neither the container nor HAProxy."""
     old = lab.others(await_rest(lab))[0]
     lab.shell(old, "mkdir /root/release")
-    unpack("osvc_ha", lab.file(old, "/root/release"), RELEASES[-1])
+    unpack("osvc_ha", lab.file(old, "/root/release"), "54c18ec7")
     lab.order(old, "stop", path=INGRESS)
-    lab.shell(old, f"kill {NODE_PID}; mount --bind /root/release/osvc_ha {PACKAGE}")
+    lab.shell(old, f"kill {NODE_PID}; rm /var/lib/osvc_ha/migrations.json; mount --bind /root/release/osvc_ha {PACKAGE}")
     lab.order(old, "start", path=INGRESS)
     lab.shell(old, f"om {APP} switch --to {old}")
     until("the move", lambda: lab.placed(APP) == (old,))
     assert await_rest(lab) == old
-    own_processes = ["pgrep", "-f", "osvc-ha watch|client.watcher"]
-    assert len(lab.machines.run(old, own_processes).out.split()) >= 2
+    earlier = lab.shell(old, f"echo {NODE_PID}")
     serving = lab.shell(old, "docker ps -q; cat /run/osvc_ha/haproxy/haproxy.pid")
     lab.shell(old, f"umount -l {PACKAGE}")
     lab.install(old)
-    until("no process of the release", lambda: not lab.machines.run(old, own_processes).out)
+    assert lab.shell(old, f"echo {NODE_PID}") != earlier
+    assert "OSVC-HA" not in lab.shell(old, "iptables-nft-save")
     assert lab.shell(old, "docker ps -q; cat /run/osvc_ha/haproxy/haproxy.pid") == serving
     crash_container(lab, old)
 

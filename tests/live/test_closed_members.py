@@ -30,13 +30,6 @@ OUTSIDER = namespaces.OUTSIDER
 PORTS = [16379, 26379]
 # As in Debian's /etc/nftables.conf, after an admin has saved the firewall.
 RELOAD = "(echo flush ruleset; nft list ruleset) >/root/saved && nft -f /root/saved && nft flush ruleset && nft -f /root/saved"
-UPGRADE = """
-from osvc_ha.host import Host
-from osvc_ha.admin.install import firewall
-for step in firewall.plan_steps(False, Host()):
-    firewall.take_step(step, Host())
-    print(step.do)
-"""
 
 
 class Lab:
@@ -150,17 +143,6 @@ def test_a_purge_leaves_no_rule(lab):
     """Another program may get these ports."""
     lab.sh(f"{lab.spell('start')} && {lab.spell('unprovision')}")
     assert lab.sh("iptables-legacy-save | grep OSVC; ls /var/lib/osvc_ha/firewall") == ""
-
-
-def test_the_install_moves_the_rules_of_an_earlier_version_out_of_nftables(lab):
-    """There they would keep a new node out. Somebody else's rules stay."""
-    lab.sh(lab.spell("start"))
-    lab.sh("iptables-legacy-save -t mangle | iptables-nft-restore; iptables-legacy -t mangle -F; rm -r /var/lib/osvc_ha/firewall")
-    lab.sh("iptables-nft -t mangle -A PREROUTING -p udp -j DROP")
-    upgrade = shlex.join([sys.executable, "-c", UPGRADE])
-    assert lab.list_open_during(f"{upgrade} && iptables-nft -t mangle -S >/root/left && nft flush ruleset") == []
-    assert lab.sh("grep -v '^-P' /root/left") == "-A PREROUTING -p udp -j DROP"
-    assert lab.sh(upgrade) == ""
 
 
 @pytest.mark.parametrize(("local", "nodes"), [("n1", {"n1": "127.0.1.1", "n2": "127.0.1.2"}), ("n2", {"n1": NODE, "n2": PEER})])

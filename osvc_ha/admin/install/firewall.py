@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import List
@@ -13,7 +12,7 @@ from osvc_ha.agents.jobs.process import SYSTEMD
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.host import Host
-from osvc_ha.machine import chains, firewall
+from osvc_ha.machine import firewall
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 
@@ -34,9 +33,6 @@ Type=oneshot
 ExecStart={PROGRAM} close-ports
 TimeoutStartSec=60
 """
-# Earlier versions had their chains in nftables. Those would keep a new node out.
-OLD_PROGRAMS = ("iptables-nft", "ip6tables-nft")
-SECONDS = 20.0
 
 
 def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
@@ -48,8 +44,7 @@ def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
     if SYSTEMD.is_dir() and not (host.read(UNIT) == UNIT_TEXT and LINK.is_symlink()):
         yield Step("enable", UNIT.name, "it closes the servers' ports at a boot, before the network is up")
     restrictions = _read_restrictions(host)
-    unenforced = firewall.find_unenforced(restrictions, host) if restrictions else []
-    if unenforced or any(_list_old_rules(program, host) for program in OLD_PROGRAMS):
+    if restrictions and firewall.find_unenforced(restrictions, host):
         yield Step("close", "the servers' ports", "their firewall rules are missing or outdated", context=restrictions)
 
 
@@ -58,8 +53,6 @@ def take_step(step: Step, host: Host) -> None:
     if step.do == "close":
         firewall.restore_rules(host)
         firewall.close_ports(step.context, host)
-        for program in OLD_PROGRAMS:
-            _remove_old_rules(program, host)
         return
     try:
         LINK.unlink(missing_ok=True)
@@ -79,22 +72,3 @@ def _read_restrictions(host: Host) -> List[Restriction]:
     except HaError:
         # The install names a silent agent, and each start closes its own ports.
         return []
-
-
-def _list_old_rules(program: str, host: Host) -> List[str]:
-    """Return our lines in the table. The program fails on a kernel without nftables, which has none."""
-    if not shutil.which(program):
-        return []
-    lines = host.run([program, "--wait", "-t", "mangle", "-S"], SECONDS).out.splitlines()
-    return [line for line in lines if f" {chains.PREFIX}" in line]
-
-
-def _remove_old_rules(program: str, host: Host) -> None:
-    lines = _list_old_rules(program, host)
-    jumps = [f"-D {line.removeprefix('-A ')}" for line in lines if f" -j {chains.PREFIX}" in line]
-    names = [line.removeprefix("-N ") for line in lines if line.startswith("-N ")]
-    if names:
-        changes = [*jumps, *(f"-F {name}" for name in names), *(f"-X {name}" for name in names)]
-        done = host.run([f"{program}-restore", "--wait", "--noflush"], SECONDS, "\n".join(("*mangle", *changes, "COMMIT", "")))
-        if done.code:
-            raise ApplyError(f"{program}-restore: {done.words}")

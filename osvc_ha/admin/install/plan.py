@@ -169,7 +169,6 @@ TOLD: Dict[str, str] = {
     "enable": "enabled {on}, which closes the servers' ports at a boot",
     "disable": "removed {on}",
     "close": "closed {on} to all but the nodes",
-    "adopt": "moved the followers and watchers of an earlier version into the node process",
 }
 
 

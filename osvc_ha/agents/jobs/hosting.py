@@ -3,8 +3,6 @@
 A system with jobs has a file ``node.py``, with these parts. One that has only tasks needs only the last.
 
     run_job(job: Job, hosting: Hosting) -> None         does one job, until hosting.ended is set
-    find_old_process(config, host: Host) -> int         returns the pid of a process that an earlier version runs in place of a job
-    adopt_process(config, host: Host) -> None           turns that process into a job
     TASKS: name -> function of a Hosting                each works for all services of the node, until hosting.ended is set
 """
 

@@ -18,5 +18,5 @@ SYSTEM = System(
     guard=guard,
     execution=Execution(stepwise=True, stops_alone=True, checked_in_node=True, run_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, risks=risks),
-    failover=Failover(servers=lambda actual: tuple(filter(None, (actual.proxy, actual.old_watcher))) if actual.started else ()),
+    failover=Failover(servers=lambda actual: (actual.proxy,) if actual.started and actual.proxy else ()),
 )

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from osvc_ha.agents.jobs import files as jobs
 from osvc_ha.agents.jobs.hosting import Hosting
-from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
-from osvc_ha.systems.application import SYSTEM, client
+from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client.fence import Fence
 from osvc_ha.systems.application.client.review import Review
 from osvc_ha.systems.application.client.standby import Standbys
 from osvc_ha.systems.application.client.stops import forget_stops_of_last_boot
 from osvc_ha.systems.application.client.watcher import Retried, Watcher
-from osvc_ha.systems.application.config import WATCHED, Config
+from osvc_ha.systems.application.config import Config
 
 
 def run_job(job: jobs.Job, hosting: Hosting) -> None:
@@ -33,15 +32,3 @@ TASKS = {
     "fence": lambda hosting: Fence(hosting).run(),
     "stops": forget_stops_of_last_boot,
 }
-
-
-def find_old_process(config: Config, host: Host) -> int:
-    """Return the pid of a watcher that is a process of its own."""
-    return next(iter(client.find_old_watchers(config, host)), 0)
-
-
-def adopt_process(config: Config, host: Host) -> None:
-    """Replace the process by a job. The job begins first, so that no check finds the containers unwatched."""
-    if watched := host.read(config.file(WATCHED)):
-        jobs.begin_job(client.name_job(config), client.describe_job(config, watched), host)
-        client.end_old_watchers(config, host)

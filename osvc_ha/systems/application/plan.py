@@ -79,7 +79,7 @@ def _is_dropped(access: Access, cluster: Cluster) -> bool:
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
-        is_begun = actual.started or actual.watcher or actual.job or FENCED in actual.files
+        is_begun = actual.started or actual.job or FENCED in actual.files
         stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if is_begun else ()
         return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
     if FENCED in actual.files:

@@ -74,11 +74,10 @@ def apply(config: Config, step: Step, host: Host) -> None:
 
 
 def _is_left_over(config: Config, seen: Actual, host: Host) -> bool:
-    """Is the file of a service from before this boot? An earlier version noted no boot, so its file counts while Traefik answers."""
+    """Is the file of a service from before this boot?"""
     if seen.text is None or not config.path:
         return False
-    boot = host.read(config.boot_file, lossy=True)
-    return bool(config.api and not seen.answers) if boot is None else boot != read_boot_id(host)
+    return host.read(config.boot_file, lossy=True) != read_boot_id(host)
 
 
 def _awaited(config: Config, step: Step, host: Host) -> str:

@@ -3,25 +3,22 @@
 import json
 import re
 import shlex
-import shutil
 import sys
 from contextlib import contextmanager
 
 import pytest
 
-from osvc_ha import PROGRAM
 from osvc_ha.lab.processes import wait_until
-from tests.support.inputs.released import RELEASES, unpack
 from tests.support.nodes import namespaces
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(namespaces.why_not()), reason=namespaces.why_not())]
 CLI = f"{sys.executable} -m osvc_ha.cli"
 SNAPSHOT = "/root/cluster.json"
 PID = "$(cat /run/osvc_ha/node/node.pid)"
-ADOPT = """
+UNINSTALL = """
 from osvc_ha.host import Host
 from osvc_ha.admin.install.node_process import plan_steps, take_step
-for step in list(plan_steps(False, Host())):
+for step in list(plan_steps(True, Host())):
     take_step(step, Host())
     print(step.do)
 """
@@ -174,23 +171,5 @@ def test_the_first_start_begins_it_and_its_jobs_outlive_a_kill_and_a_hang(node):
 def test_an_uninstall_ends_it_also_after_a_drain(node):
     """No service runs on the node then."""
     node.sh(f"{sys.executable} -c 'from osvc_ha.agents.drained import *; begin_telling(Host())'")
-    assert node.sh(f"{sys.executable} -c '{ADOPT.replace('False', 'True')}'") == "end"
+    assert node.sh(f"{sys.executable} -c '{UNINSTALL}'") == "end"
     assert node.run(f"kill -0 {PID}").code
-
-
-def test_the_follower_of_a_release_stays_up_until_the_install_moves_it_in(node, tmp_path):
-    """The release's own driver has started it."""
-    unpack("osvc_ha", tmp_path, RELEASES[-1])
-    shutil.copytree(tmp_path / "osvc_ha", f"/proc/{node.machines.process('n1')}/root/root/old/osvc_ha")
-    node.sh(f"mkdir -p $(dirname {PROGRAM})")
-    script = f"#!{sys.executable}\nimport sys\nsys.path.insert(0, '/root/old')\nsys.argv += ['--snapshot', '{SNAPSHOT}']\n"
-    node.sh(f"printf %s {shlex.quote(script + 'from osvc_ha.cli import main; main()')} >{PROGRAM}; chmod +x {PROGRAM}")
-    node.do("start", "first", more="", program=PROGRAM)
-    old = node.seen("first")["pid"]
-    node.begin_node_process()
-    assert node.call("status", "first", "").code == 0 and old != int(node.sh(f"echo {PID}"))
-    assert node.sh(f"{sys.executable} -c '{ADOPT}'") == "adopt"
-    assert node.call("status", "first", "").code == 0 and node.run(f"test -e /proc/{old}/fd/0").code == 1
-    node.publish(7002)
-    node.await_port("first", 7002)
-    assert node.sh(f"{sys.executable} -c '{ADOPT}'") == ""

@@ -44,7 +44,6 @@ from osvc_ha.systems.application.state.rendering import KEYS
 
 from . import given, leftovers, logins, mounted, network
 
-WATCHER = f"{__name__}.watcher"
 PID = "proxy.pid"
 START_SECONDS = 30.0
 END_SECONDS = 5.0
@@ -71,18 +70,12 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     found = replace(found, admitted=firewall.read_bridge(config.path, host)) if wanted.hosts else found
     if jobs.read_job(name_job(config), host):
         return replace(found, job=True, watcher=find_node_process(host))
-    # The search reads every process, and a standby has no watcher.
-    return replace(found, watcher=next(iter(find_old_watchers(config, host)), 0)) if files.keys() & {STARTED, HEALTH} else found
+    return found
 
 
 def name_job(config: Config) -> str:
     """Return the name of the watcher's job in the node process."""
     return jobs.name_job("application", config.file(""))
-
-
-def describe_job(config: Config, watched: str) -> jobs.Job:
-    """Return the watcher's job. watched: the text of the file WATCHED."""
-    return jobs.Job("application", str(config.file(LOG)), json.loads(watched))
 
 
 def _read(config: Config, host: Host) -> Dict[str, str]:
@@ -100,10 +93,6 @@ def _is_proxy(process: processes.Process, config: Config) -> bool:
     return process.has(str(config.file(PROXY)), "-f") and process.has(str(config.file(PID)), "-p") and _is_of_node(process)
 
 
-def _is_watcher(process: processes.Process, config: Config) -> bool:
-    return process.argv[-2:] == (WATCHER, str(config.file(WATCHED))) and _is_of_node(process)
-
-
 def _is_of_node(process: processes.Process) -> bool:
     """Tell the node's processes from a container's, which can have any command line."""
     return processes.shares(process.pid, "pid")
@@ -112,11 +101,6 @@ def _is_of_node(process: processes.Process) -> bool:
 def _proxies(config: Config, host: Host) -> List[int]:
     """An earlier proxy runs on until its last session ends."""
     return [process.pid for process in processes.search(lambda process: _is_proxy(process, config), host)]
-
-
-def find_old_watchers(config: Config, host: Host) -> List[int]:
-    """Return the watchers that an earlier version has started as processes of their own."""
-    return [process.pid for process in processes.search(lambda process: _is_watcher(process, config), host)]
 
 
 def _write(config: Config, step: Step, host: Host) -> None:
@@ -180,16 +164,8 @@ def _open_ports(config: Config, step: Step, host: Host) -> None:
     host.remove(config.file(CLOSED))
 
 
-def end_old_watchers(config: Config, host: Host) -> None:
-    """End the watchers of an earlier version."""
-    servers.retire("watcher", lambda: find_old_watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
-
-
 def _end_watcher(config: Config, host: Host) -> None:
-    if jobs.read_job(name_job(config), host):
-        jobs.end_job(name_job(config), host)
-    elif host.read(config.file(HEALTH), lossy=True) is not None:
-        end_old_watchers(config, host)
+    jobs.end_job(name_job(config), host)
     host.remove(config.file(HEALTH))
 
 
@@ -197,7 +173,7 @@ def _watch(config: Config, step: Step, host: Host) -> None:
     _end_watcher(config, host)
     host.replace(config.file(WATCHED), step.payload, 0o600)
     logs = Logs(host, config.file(LOG))
-    jobs.begin_job(name_job(config), describe_job(config, step.payload), host)
+    jobs.begin_job(name_job(config), jobs.Job("application", str(config.file(LOG)), json.loads(step.payload)), host)
     if not host.wait(lambda: host.read(config.file(HEALTH)) is not None, START_SECONDS):
         raise ApplyError(f"the watcher has not begun within {START_SECONDS:g} s: {logs.last_words()}")
 

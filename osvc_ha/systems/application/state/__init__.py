@@ -71,11 +71,6 @@ class Actual:
     leftovers: Tuple[Leftover, ...] = field(default=(), repr=False)
 
     @property
-    def old_watcher(self) -> int:
-        """The pid of a watcher that an earlier version has started as a process of its own."""
-        return 0 if self.job else self.watcher
-
-    @property
     def started(self) -> bool:
         """OpenSVC has started the resource here."""
         return STARTED in self.files
