@@ -94,8 +94,8 @@ class NodeProcess:
         signals = Signals()
         while True:
             self._tell_systemd()
-            ready, _, _ = select.select([listener, signals], [], [], WATCHDOG_EVERY)
-            if signals in ready:
+            ready, _, _ = select.select([listener, signals.source], [], [], WATCHDOG_EVERY)
+            if signals.source in ready:
                 if signals.await_signal() != signal.SIGHUP:
                     return
                 self._feed.wake_all()
