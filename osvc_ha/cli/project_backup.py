@@ -35,7 +35,7 @@ from osvc_ha.project.backup.settings import (
 )
 from osvc_ha.project.backup.warnings import recording_task
 from osvc_ha.project.reaching import PART, spell_command
-from osvc_ha.project.records import load_record, read_record
+from osvc_ha.project.records import read_record
 
 LOCKS = Path("/run/osvc_ha/backups")
 STEP_SECONDS = 180.0
@@ -196,7 +196,7 @@ def _verify(project: str, settings: Settings, parent: Optional[Path], orders: Or
             for left in parent.glob(f"{(prefix := f'osvc-ha-verify.{project}@')}*"):
                 orders.host.remove_tree(left)
             with scratches.folder(orders.host, parent, prefix) as folder:
-                staged = staging.fetch_point(chosen, point, load_record(manifest["record"]), manifest["parts"], folder, orders)
+                staged = staging.fetch_point(chosen, point, manifest.record, manifest.parts, folder, orders)
         except HaError as error:
             raise ApplyError(f"{point.name} was not restored: {error}") from error
     holds = "; ".join((*staged.holds, f"{len(staged.paths) - len(staged.holds)} folders and files"))

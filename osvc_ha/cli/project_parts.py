@@ -18,6 +18,7 @@ from osvc_ha.agents.sockets import local_name
 from osvc_ha.host import Host
 from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.planner.errors import ApplyError, NotConverged
+from osvc_ha.planner.records import Format
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.apply.swapping import Swap
 from osvc_ha.project.apply.updating import sum_config
@@ -25,9 +26,12 @@ from osvc_ha.project.backup import node_saving
 from osvc_ha.project.backup.repositories import receive_copy
 from osvc_ha.project.backup.restic import Repository, Restic
 from osvc_ha.project.logs import Line, Reader
-from osvc_ha.project.records import Place, load_fields
+from osvc_ha.project.records import Place
 
 LOAD_SECONDS = 60.0
+ORDER = "the order from another node"
+REPOSITORY_FORMAT = Format(Repository, 1)
+PLACE_FORMAT = Format(Place, 1)
 
 
 @click.group(hidden=True)
@@ -114,11 +118,13 @@ def save(project: str) -> None:
             raise ApplyError("the node that leads the backup is gone")
 
     if "repository" in order:
-        sink = node_saving.sink_into_repository(Restic(load_fields(Repository, order["repository"]), orders.local, host), order["point"])
+        sink = node_saving.sink_into_repository(
+            Restic(REPOSITORY_FORMAT.convert(order["repository"], ORDER), orders.local, host), order["point"]
+        )
     else:
         sink = node_saving.sink_into_folder(order["node"], order["folder"], orders)
     threading.Thread(target=listen, daemon=True).start()
-    places = [load_fields(Place, fields) for fields in order["places"]]
+    places = [PLACE_FORMAT.convert(fields, ORDER) for fields in order["places"]]
     _send(node_saving.Work(project, sink, "repository" in order, orders).run(places, order["images"], meet, host.interrupt))
 
 
@@ -126,7 +132,7 @@ def save(project: str) -> None:
 @click.argument("ids", nargs=-1)
 def copy(ids: Tuple[str, ...]) -> None:
     """Copy snapshots from this node's repository to the one on the standard input."""
-    receive_copy(load_fields(Repository, json.load(sys.stdin)), ids, Orders(LONGEST, lambda line: None, Host()))
+    receive_copy(REPOSITORY_FORMAT.load(sys.stdin.read(), ORDER), ids, Orders(LONGEST, lambda line: None, Host()))
 
 
 @command.command()
@@ -145,4 +151,4 @@ def place(staged: Path, source: str) -> None:
 @command.command()
 def reach() -> None:
     """Fail unless this node reads the repository on the standard input."""
-    Restic(load_fields(Repository, json.load(sys.stdin)), local_name(), Host()).list_snapshots()
+    Restic(REPOSITORY_FORMAT.load(sys.stdin.read(), ORDER), local_name(), Host()).list_snapshots()

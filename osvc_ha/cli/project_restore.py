@@ -6,6 +6,7 @@ import io
 import os
 from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, List, Optional
 
@@ -27,7 +28,7 @@ from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.node_folders import restore_node_folders
 from osvc_ha.project.backup import points, repositories, staging
 from osvc_ha.project.backup.settings import Settings, choose_nodes, find_settings, schedule_backups, store_settings
-from osvc_ha.project.records import Record, find_record, load_fields, load_record
+from osvc_ha.project.records import Record, find_record
 from osvc_ha.project.translate import renaming
 from osvc_ha.project.translate.project import allowed
 
@@ -63,7 +64,7 @@ def restore(
     opened, errors = repositories.open_repositories(settings.list_repositories(project), orders)
     chosen, found = repositories.choose_point(opened, point, project)
     manifest = repositories.read_manifest(chosen, found)
-    original = load_record(manifest["record"])
+    original = manifest.record
     # An interrupted restore has removed the record.
     home = (find_record(project, orders.host) or original).home
     if home in cluster.nodes and not (directory or any(way.values())):
@@ -76,7 +77,7 @@ def restore(
     lines += [f"its Compose files are in {record.directory} on {orders.local}"]
     lines += [f"it has no published port and no route, because {project} has these; see {renaming.OVERRIDE}"] if is_beside else []
     lines += (
-        f"! the backup lacks {one.title}, which stays as it is" for one in record.places if points.name_place(one) not in manifest["parts"]
+        f"! the backup lacks {one.title}, which stays as it is" for one in record.places if points.name_place(one) not in manifest.parts
     )
     lines += (f"! {error}" for error in errors)
     if not yes:
@@ -87,9 +88,9 @@ def restore(
         orders.host.remove_tree(root)
         root.mkdir(0o700, parents=True)
         try:
-            staged = staging.fetch_point(chosen, found, record, manifest["parts"], root, orders)
+            staged = staging.fetch_point(chosen, found, record, manifest.parts, root, orders)
             if name == project:
-                saved: Settings = load_fields(Settings, manifest["settings"])
+                saved = manifest.settings
                 store_settings(
                     project, settings := settings if stored else settings._replace(keep=saved.keep, schedule=saved.schedule), orders
                 )
@@ -116,7 +117,7 @@ def _adapt_record(original: Record, name: str, directory: Optional[str], is_besi
     if name:
         old = f"{original.name}_"
         new = f"{name}_"
-        places = [one._replace(source=new + one.source.removeprefix(old)) if one.source.startswith(old) else one for one in record.places]
+        places = [replace(one, source=new + one.source.removeprefix(old)) if one.source.startswith(old) else one for one in record.places]
         record = record._replace(name=name, places=places)
     options = yaml.safe_load(files[settings][0])
     if is_beside:

@@ -28,7 +28,7 @@ from osvc_ha.project.apply import output, reading
 from osvc_ha.project.apply.deploying import DOCKER, Deployment
 from osvc_ha.project.apply.updating import describe_update, replace_version, return_to, sort_by_dependencies
 from osvc_ha.project.apply.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
-from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, read_record, read_value, store_values
+from osvc_ha.project.records import BEFORE, find_record, read_record, store_records
 from osvc_ha.project.translate.earlier_imports import refuse_earlier_import, refuse_earlier_version
 
 BACKUP = click.option("--backup", is_flag=True, help="Back the project up first.")
@@ -179,8 +179,8 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     _back_up(project, backup, orders)
     is_whole = PROJECT in first.env and versions == _find_last_update(list_imported(project, cluster), orders)
     _roll_back(versions, orders)
-    if is_whole and (before := read_value(project, OF_DEPLOYS, BEFORE, orders.host)):
-        store_values(project, OF_DEPLOYS, {DEPLOYED: before, BEFORE: read_value(project, OF_DEPLOYS, DEPLOYED, orders.host)}, orders)
+    if is_whole and (before := find_record(project, orders.host, BEFORE)):
+        store_records(project, before, find_record(project, orders.host), orders)
     lines += [
         MIGRATIONS,
         *(["the Compose files still describe the newer version, and the next update deploys them"] if PROJECT in first.env else []),

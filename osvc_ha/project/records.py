@@ -6,21 +6,25 @@ import base64
 import json
 import zlib
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, Optional, Tuple
+from dataclasses import dataclass
+from typing import NamedTuple, Optional, Tuple, TypeVar
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.records import DamagedRecord, Format, parse_document
 
 # The agents copy an object as a whole, so a deploy and a backup on two nodes would overwrite each other in one.
 OF_DEPLOYS = "osvc-ha-project"
 OF_BACKUPS = "osvc-ha-backup"
 DEPLOYED = "deployed"
 BEFORE = "deployed-before"
+R = TypeVar("R")
 
 
-class Place(NamedTuple):
+@dataclass(frozen=True, order=True)
+class Place:
     """Describes data that a container of Compose mounts. source: a path or a volume. target: its path in the container.
 
     service: the one whose node has the current data; "" for the project's home. current: the path there. "" for a store.
@@ -36,7 +40,7 @@ class Place(NamedTuple):
     system: str = ""
     image: str = ""
     owner: str = ""
-    parts: Sequence[str] = ()
+    parts: Tuple[str, ...] = ()
     node: str = ""
 
     @property
@@ -46,7 +50,8 @@ class Place(NamedTuple):
         return f"{title} on {self.node}" if self.node else title
 
 
-class Image(NamedTuple):
+@dataclass(frozen=True)
+class Image:
     """Describes an image that a service runs. digest: its name in a registry; "" for one that was built or loaded."""
 
     name: str
@@ -56,7 +61,7 @@ class Image(NamedTuple):
 
 
 class Record(NamedTuple):
-    """Describes the last deploy. name: the project's in Compose. folder: the import's. options: of `docker compose`, for its files.
+    """Describes the last deploy. name: the project's in Compose. folder: the import's.
 
     files: path -> (text, mode, owner). containers: those that the import has replaced. refusal: why the data cannot go back to Compose.
     """
@@ -74,21 +79,7 @@ class Record(NamedTuple):
     refusal: str = ""
 
 
-def load_fields(kind: Any, fields: Mapping[str, Any]) -> Any:
-    """Return a NamedTuple from its JSON. A later version may have added keys."""
-    return kind(**{name: tuple(value) if isinstance(value, list) else value for name, value in fields.items() if name in kind._fields})
-
-
-def load_record(document: Mapping[str, Any]) -> Record:
-    """Return a record from the form that ``write_record`` gives it."""
-    record: Record = load_fields(Record, document)
-    places, images = ([load_fields(kind, fields) for fields in document[key]] for kind, key in ((Place, "places"), (Image, "images")))
-    return record._replace(places=places, images=images)
-
-
-def write_record(record: Record) -> dict[str, Any]:
-    """Return a record for JSON."""
-    return {**record._asdict(), "places": [one._asdict() for one in record.places], "images": [one._asdict() for one in record.images]}
+RECORD_FORMAT = Format(Record, 1)
 
 
 def locate_object(project: str, name: str) -> str:
@@ -101,24 +92,53 @@ def encode_value(value: object) -> str:
     return base64.b64encode(zlib.compress(json.dumps(value).encode())).decode()
 
 
-def read_value(project: str, name: str, key: str, host: Host) -> Any:
-    """Return what ``store_values`` has stored; None if there is nothing."""
-    path = locate_object(project, name)
+def name_key(project: str, name: str, key: str) -> str:
+    """Return the place of a value, for an error."""
+    return f"the key {key} of {locate_object(project, name)}"
+
+
+def read_document(project: str, name: str, key: str, host: Host) -> object:
+    """Return what ``store_values`` has stored, unchecked; None if there is nothing."""
+    word = Sec(locate_object(project, name), host).read_plain(key)
+    if not word:
+        return None
     try:
-        return json.loads(zlib.decompress(base64.b64decode(text))) if (text := Sec(path, host).read_plain(key)) else None
+        text = zlib.decompress(base64.b64decode(word)).decode()
     except (ValueError, zlib.error) as error:
-        raise ObserveError(f"{path}: its key {key} is damaged; remove that key with `om`") from error
+        raise DamagedRecord(name_key(project, name, key), "it cannot be unpacked") from error
+    return parse_document(text, name_key(project, name, key))
+
+
+def find_stored(form: Format[R], project: str, name: str, key: str, host: Host) -> Optional[R]:
+    """Return the record in a key; None if there is none."""
+    document = read_document(project, name, key, host)
+    return None if document is None else form.convert(document, name_key(project, name, key))
+
+
+def find_number(project: str, name: str, key: str, host: Host) -> Optional[float]:
+    """Return the number in a key; None if there is none."""
+    number = read_document(project, name, key, host)
+    if number is None or isinstance(number, (int, float)):
+        return number
+    raise DamagedRecord(name_key(project, name, key), "it is no number")
 
 
 def store_values(project: str, name: str, values: Mapping[str, object], orders: Orders) -> None:
-    """Store values, and wait until each living node has them."""
+    """Store numbers, or records as their format describes them, and wait until each living node has them."""
     orders.quietly().store(locate_object(project, name), {key: encode_value(value) for key, value in values.items()})
 
 
-def find_record(project: str, host: Host) -> Optional[Record]:
-    """Return the record of the last deploy; None if an earlier release has made that deploy."""
-    document = read_value(project, OF_DEPLOYS, DEPLOYED, host)
-    return load_record(document) if document else None
+def find_record(project: str, host: Host, key: str = DEPLOYED) -> Optional[Record]:
+    """Return the record of the last deploy, or of the one BEFORE it; None if the cluster has none."""
+    return find_stored(RECORD_FORMAT, project, OF_DEPLOYS, key, host)
+
+
+def store_records(project: str, deployed: Record, before: Optional[Record], orders: Orders) -> None:
+    """Store the record of a deploy. before: the one that a rollback returns to."""
+    values = {DEPLOYED: RECORD_FORMAT.describe(deployed)}
+    if before is not None:
+        values[BEFORE] = RECORD_FORMAT.describe(before)
+    store_values(project, OF_DEPLOYS, values, orders)
 
 
 def read_record(project: str, host: Host) -> Record:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Dict, List, Optional
 
@@ -61,7 +62,7 @@ def list_node_folders(project: str, record: Record, cluster: Cluster) -> List[Pl
         is_saved = any(other.source and is_within(place.source, other.source) for other in record.places)
         for node in cluster.object(place.service).scope:
             if not (is_saved and node == record.home):
-                found.setdefault((place.source, node), place._replace(node=node))
+                found.setdefault((place.source, node), replace(place, node=node))
     return list(found.values())
 
 
@@ -73,9 +74,9 @@ def add_node_folders(project: str, record: Record, orders: Orders) -> Record:
         # A copy of the project gets other paths for these, so it shares nothing.
         source = "" if is_within(place.source, locate_carried(place.service)) else place.source
         if place.node not in cluster.alive():
-            places.append(place._replace(source=source))
+            places.append(replace(place, source=source))
         elif path := orders.run(["sh", "-c", LOCATE, DOCKER, place.source], place.node).rstrip("\n"):
-            places.append(place._replace(source=source, current=path))
+            places.append(replace(place, source=source, current=path))
     return record._replace(places=places)
 
 

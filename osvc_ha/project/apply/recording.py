@@ -8,15 +8,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Dict, List, Tuple
 
-from osvc_ha.admin.operations.images import find_pulled_digest, read_image_id
-from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.admin.operations.images import find_pulled_digest
 from osvc_ha.agents.sources.images import find_image
 from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, Image, Place, Record, find_record, store_values, write_record
+from osvc_ha.project.records import Image, Place, Record, find_record, store_records
 from osvc_ha.project.translate.containers import TIME, Container, is_within
 from osvc_ha.project.translate.groups import Group
 from osvc_ha.project.translate.own_image import AdoptedStore
@@ -34,8 +33,7 @@ def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None
     project = deployment.result.choices.namespace
     orders = deployment.orders
     last = find_record(project, orders.host) if is_update else None
-    values = {DEPLOYED: write_record(_describe_deploy(deployment, folder.resolve())), **({BEFORE: write_record(last)} if last else {})}
-    store_values(project, OF_DEPLOYS, values, orders)
+    store_records(project, _describe_deploy(deployment, folder.resolve()), last, orders)
 
 
 def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
@@ -142,12 +140,8 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
 def _describe_store(path: str, store: AdoptedStore, deployment: Deployment) -> Place:
     env = deployment.orders.read().object(path).env
     container = store.container
-    signs = KINDS[store.kind].signs
-    described = inspect(DOCKER, "image", read_image_id(DOCKER, env["image"], deployment.orders) or env["image"], deployment.orders.host)
-    variables: Dict[str, str] = dict(pair.partition("=")[::2] for pair in described.get("Config", {}).get("Env") or ())
-    # An earlier release has not noted the directory.
-    data = env.get(DATA) or {**variables, **container.variables}.get(signs.data_variable) or signs.folders[0]
+    data = env[DATA]
     source = next((mount.source for mount in container.mounts if mount.is_data and is_within(data, mount.target)), "")
     system = KINDS[store.kind].system
-    parts = env.get(PARTS, "").split()
+    parts = tuple(env.get(PARTS, "").split())
     return Place(source, container.name, data, path, "", True, system, env["image"], env.get(OWNER, ""), parts)

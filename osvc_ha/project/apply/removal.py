@@ -27,9 +27,10 @@ from osvc_ha.machine import kept_logs, node_files
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
+from osvc_ha.planner.records import Format
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.containers import DOCKER, find_store_system, list_containers
-from osvc_ha.project.records import OF_DEPLOYS, load_fields, locate_object, read_value, store_values
+from osvc_ha.project.records import OF_DEPLOYS, locate_object, name_key, read_document, store_values
 
 from .versions import forget_earlier, name_kept_images
 
@@ -54,6 +55,9 @@ class Traces(NamedTuple):
     data: Sequence[str]
     containers: Sequence[str]
     objects: Sequence[str]
+
+
+TRACES_FORMAT = Format(Traces, 1)
 
 
 def refuse_removal(paths: Sequence[str], cluster: Cluster) -> None:
@@ -98,7 +102,8 @@ def _locate_note(name: str) -> Tuple[str, str]:
 
 def find_unfinished(name: str, host: Host) -> Dict[str, Traces]:
     """Return the services of a removal that was interrupted. The agents may have forgotten them. name: a project, or a service's path."""
-    return {path: load_fields(Traces, fields) for path, fields in (read_value(*_locate_note(name), KEY, host) or {}).items()}
+    documents = read_document(*_locate_note(name), KEY, host) or {}
+    return TRACES_FORMAT.convert_named(documents, name_key(*_locate_note(name), KEY))
 
 
 def list_traces(name: str, paths: Sequence[str], orders: Orders) -> Dict[str, Traces]:
@@ -118,7 +123,7 @@ def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
     """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
     traces = list_traces(name, paths, orders)
     services = {path: one for path, one in orders.read().objects.items() if path in paths}
-    store_values(*_locate_note(name), {KEY: {path: one._asdict() for path, one in traces.items()}}, orders)
+    store_values(*_locate_note(name), {KEY: {path: TRACES_FORMAT.describe(one) for path, one in traces.items()}}, orders)
     # An application revokes its logins at its store, and leaves its network.
     for rank in range(3):
         own = [path for path, service in services.items() if (2 if find_store_system(service) else has_table(service)) == rank]

@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any, List
 
@@ -153,7 +154,7 @@ def move_record(record: Record, directory: str) -> Record:
         folder=move(record.folder),
         compose_files=list(map(move, record.compose_files)),
         files={move(path): file for path, file in record.files.items()},
-        places=[place._replace(source=move(place.source)) for place in record.places],
+        places=[replace(place, source=move(place.source)) for place in record.places],
     )
 
 

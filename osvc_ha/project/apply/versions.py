@@ -20,8 +20,9 @@ from osvc_ha.cluster.types import Object, Sections, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.records import Format
 from osvc_ha.project.containers import DOCKER, list_containers, list_nodes
-from osvc_ha.project.records import OF_DEPLOYS, load_fields, read_value, store_values
+from osvc_ha.project.records import OF_DEPLOYS, find_stored, store_values
 
 MIGRATIONS = "a database's migration is not undone by a return to the older version"
 
@@ -39,6 +40,9 @@ class Version(NamedTuple):
     containers: Mapping[str, Sequence[str]]
     replaced: float
     frozen: Sequence[str] = ()
+
+
+VERSION_FORMAT = Format(Version, 1)
 
 
 def read_version(service: Object, keys: Mapping[str, Collection[str]], now: float, orders: Orders) -> Version:
@@ -81,7 +85,7 @@ def keep_versions(versions: Sequence[Version], orders: Orders, undoing: Undoing)
 
 def _store_versions(versions: Mapping[str, Optional[Version]], orders: Orders) -> None:
     """Their images get a name, because `docker image prune` removes those without one."""
-    values = {_name_key(path): version and version._asdict() for path, version in versions.items()}
+    values = {_name_key(path): version and VERSION_FORMAT.describe(version) for path, version in versions.items()}
     store_values(read_namespace(next(iter(versions))), OF_DEPLOYS, values, orders)
     kept = [version for version in versions.values() if version]
     for engine in {find_engine(version.config) for version in kept}:
@@ -114,8 +118,7 @@ def _keep_images(engine: str, names: Mapping[str, str], orders: Orders) -> None:
 
 def find_earlier(path: str, host: Host) -> Optional[Version]:
     """Return the version before a service's last update; None if it has had none."""
-    fields = read_value(read_namespace(path), OF_DEPLOYS, _name_key(path), host)
-    return load_fields(Version, fields) if fields else None
+    return find_stored(VERSION_FORMAT, read_namespace(path), OF_DEPLOYS, _name_key(path), host)
 
 
 def forget_earlier(path: str, orders: Orders) -> None:

@@ -6,6 +6,7 @@ import json
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
+from dataclasses import asdict
 from typing import Any, Dict, List, NamedTuple
 
 from osvc_ha.agents.orders import Orders
@@ -57,7 +58,7 @@ def gather_parts(
             workers[node] = stack.enter_context(command(spell_command(node, orders.local, (PART, "save", project)), None))
             # The end of its input makes a node clean up, and a kill would not.
             stack.callback(_dismiss, workers[node])
-            places = [place._asdict() for place, holder in holders.items() if holder == node]
+            places = [asdict(place) for place, holder in holders.items() if holder == node]
             _tell(workers[node], {**sink, "places": places, "images": [image for image, holder in images.items() if holder == node]})
         began = paused = 0.0
         for step in STEPS[:-1]:

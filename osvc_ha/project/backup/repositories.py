@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, Dict, List, NamedTuple, Tuple, TypeVar, Union
+from typing import Dict, List, NamedTuple, Tuple, TypeVar, Union
 
 from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.orders import Orders
@@ -16,15 +16,14 @@ from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveErro
 from osvc_ha.plugins.backups.kinds import SECONDS
 from osvc_ha.project.containers import DOCKER
 from osvc_ha.project.reaching import PART, spell_command
-from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, locate_object, read_value, write_record
+from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, find_number, locate_object
 
 from . import points
 from .gathering import find_holder, gather_parts
+from .manifest import MANIFEST_FILE, Manifest, dump_manifest, load_manifest
 from .restic import LOCKED, ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
 from .settings import Settings
 
-FORMAT = 1
-MANIFEST_FILE = "manifest.json"
 LAST_NUMBER = "last-number"
 SHORT_PAUSE = 1.0
 T = TypeVar("T")
@@ -125,13 +124,13 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     sink = {"repository": first.repository._asdict(), "point": name}
     gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
     _refuse_moves(holders, record, orders)
-    manifest = {"format": FORMAT, "record": write_record(record), "parts": gathered.parts, "settings": settings._asdict()}
+    manifest = Manifest(record, gathered.parts, settings)
     size = sum(part["bytes"] for part in gathered.parts.values())
     number = reserve_number(project, (first, *others), orders.host)
     tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *([(points.LACKS, len(lacking))] if lacking else [])]
     tags += ((points.IMAGE, points.name_image(image.id)) for image in own)
     options = f"--host={points.MANIFEST}", "--stdin", f"--stdin-filename={MANIFEST_FILE}", *(f"--tag={key}={value}" for key, value in tags)
-    first.restic.run("backup", "--quiet", *options, text=json.dumps(manifest))
+    first.restic.run("backup", "--quiet", *options, text=dump_manifest(manifest))
     notes = [*gathered.notes, *(f"{error}, so it lacks this backup" for error in errors)]
     if gathered.paused > SHORT_PAUSE:
         notes.append(f"the writers of its folders were paused for {gathered.paused:.1f} s; a folder by snapshots needs a shorter pause")
@@ -143,7 +142,7 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
 def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
     """Return the number of a new point. The cluster remembers it, because a repository with later points may be away."""
     # Without a remembered number, the time is above the numbers of any repository.
-    last: int = read_value(project, OF_BACKUPS, LAST_NUMBER, host) or int(host.now())
+    last = int(find_number(project, OF_BACKUPS, LAST_NUMBER, host) or host.now())
     number = 1 + max([last, *(point.number for one in opened for point in one.points)])
     Sec(locate_object(project, OF_BACKUPS), host).put(LAST_NUMBER, encode_value(number))
     return number
@@ -231,9 +230,6 @@ def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Ope
     return max(found, key=lambda pair: pair[1].number)
 
 
-def read_manifest(opened: Opened, point: points.Point) -> Dict[str, Any]:
-    """Return what a point has. ConfigError for one of a later version."""
-    manifest: Dict[str, Any] = json.loads(opened.restic.run("dump", "--no-lock", "--quiet", point.manifest, MANIFEST_FILE))
-    if manifest["format"] > FORMAT:
-        raise ConfigError(f"the backup {point.name} has the format {manifest['format']}; install the osvc_ha that has made it")
-    return manifest
+def read_manifest(opened: Opened, point: points.Point) -> Manifest:
+    """Return what a point has."""
+    return load_manifest(opened.restic.run("dump", "--no-lock", "--quiet", point.manifest, MANIFEST_FILE), point.name)

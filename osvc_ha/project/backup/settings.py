@@ -15,8 +15,9 @@ from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.records import Format
 from osvc_ha.plugins.backups.kinds import Storage
-from osvc_ha.project.records import OF_BACKUPS, load_fields, read_value, store_values
+from osvc_ha.project.records import OF_BACKUPS, find_stored, store_values
 
 from .restic import ON_NODE, Repository
 from .warnings import SINCE
@@ -51,10 +52,12 @@ class Settings(NamedTuple):
         ]
 
 
+SETTINGS_FORMAT = Format(Settings, 1)
+
+
 def find_settings(project: str, host: Host) -> Optional[Settings]:
     """Return the settings; None before the first backup."""
-    fields = read_value(project, OF_BACKUPS, KEY, host)
-    return load_fields(Settings, fields) if fields else None
+    return find_stored(SETTINGS_FORMAT, project, OF_BACKUPS, KEY, host)
 
 
 def make_settings() -> Settings:
@@ -106,7 +109,7 @@ def _write_scheduler(project: str, settings: Settings, template: Sections, agent
 
 def store_settings(project: str, settings: Settings, orders: Orders) -> None:
     """Give each node the settings."""
-    store_values(project, OF_BACKUPS, {KEY: settings._asdict()}, orders)
+    store_values(project, OF_BACKUPS, {KEY: SETTINGS_FORMAT.describe(settings)}, orders)
 
 
 def schedule_backups(project: str, settings: Settings, template: Sections, orders: Orders) -> None:

@@ -75,7 +75,7 @@ def fetch_point(opened: Opened, point: points.Point, record: Record, parts: Mapp
 
 
 def _choose_store_image(place: Place, record: Record, orders: Orders) -> str:
-    """Earlier backups have only the image that the store's tag meant, and that may be a later one than the store ran."""
+    """Return the image that the store ran. Without it, the one that its tag meant: a backup of 54c18ec7 has no other."""
     candidates = (place.image, *(image.id for image in record.images if image.service == place.service))
     return next(filter(None, (read_image_id(DOCKER, candidate, orders) for candidate in candidates if candidate)), place.image)
 

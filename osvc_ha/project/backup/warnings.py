@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from typing import Dict, List
 
 from osvc_ha.agents.service_login import Sec
-from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION, Task, Verdict, read_max_age
+from osvc_ha.cluster.backup_verdict import BACKUP, TASK_FORMAT, VERIFICATION, Task, Verdict, read_max_age
 from osvc_ha.cluster.projects import list_projects, locate_scheduler
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -16,7 +16,7 @@ from osvc_ha.machine.backup_history import KILLED
 from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.terminal.backups import describe_error
-from osvc_ha.project.records import OF_BACKUPS, encode_value, load_fields, locate_object, read_value
+from osvc_ha.project.records import OF_BACKUPS, encode_value, find_number, find_stored, locate_object
 
 # The time from which a schedule's backups are expected.
 SINCE = "scheduled-since"
@@ -24,8 +24,7 @@ SINCE = "scheduled-since"
 
 def _read_task(project: str, word: str, cluster: Cluster, host: Host) -> Task:
     """While a task runs, its field ``to`` has its node."""
-    fields = read_value(project, OF_BACKUPS, f"last-{word}", host) or {}
-    task: Task = load_fields(Task, fields)
+    task = find_stored(TASK_FORMAT, project, OF_BACKUPS, f"last-{word}", host) or Task()
     is_gone = task.to not in cluster.alive() or (task.to == cluster.local and identity(task.pid, host) != task.identity)
     return task._replace(pid=0, failed=task.began, error=KILLED) if task.pid and is_gone else task
 
@@ -35,7 +34,7 @@ def judge_backups(project: str, cluster: Cluster, host: Host) -> Verdict:
     tasks = (_read_task(project, word, cluster, host) for word in (BACKUP, VERIFICATION))
     now = host.now()
     oldest = read_max_age(cluster.objects.get(locate_scheduler(project)))
-    since = read_value(project, OF_BACKUPS, SINCE, host)
+    since = find_number(project, OF_BACKUPS, SINCE, host)
     return Verdict(project, next(tasks), next(tasks), oldest, since or now, now)
 
 
@@ -52,7 +51,7 @@ def recording_task(project: str, word: str, name: str, cluster: Cluster, host: H
     began = host.now()
 
     def write(task: Task) -> None:
-        Sec(locate_object(project, OF_BACKUPS), host).put(f"last-{word}", encode_value(task._asdict()))
+        Sec(locate_object(project, OF_BACKUPS), host).put(f"last-{word}", encode_value(TASK_FORMAT.describe(task)))
 
     write(last._replace(began=began, pid=os.getpid(), identity=identity(os.getpid(), host), to=cluster.local))
     try:

@@ -7,7 +7,6 @@ is back, it is told to stop the instance. That removes the file, and the agents 
 
 from __future__ import annotations
 
-import json
 import logging
 import math
 import signal
@@ -29,6 +28,7 @@ from osvc_ha.machine.daemon import end
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.records import DamagedRecord, Format, OtherFormat
 from osvc_ha.systems.application.config import FENCED, Config
 
 LOG = logging.getLogger("osvc_ha.application.fence")
@@ -45,6 +45,7 @@ AGAIN_SECONDS = 5.0
 AT_ONCE = 4
 JOB_PREFIX = "application@"
 DUTY_FILE = DIRECTORY / "fence.json"
+DUTY_FORMAT = Format(Duty, 1)
 # In the file FENCED: a person had frozen the instance.
 FROZEN = "frozen"
 
@@ -68,8 +69,8 @@ def list_running(hosting: Hosting) -> Iterator[Running]:
 def _read_last_duty(host: Host) -> Duty:
     """What ends the daemon may end the node process too, and the next one cannot ask the daemon."""
     try:
-        return Duty(**json.loads(host.read(DUTY_FILE, lossy=True) or "{}"))
-    except (ValueError, TypeError):
+        return DUTY_FORMAT.load(host.read(DUTY_FILE, lossy=True) or "", DUTY_FILE)
+    except (DamagedRecord, OtherFormat):
         return Duty()
 
 
@@ -112,7 +113,7 @@ class Fence:
             self._duty = find_duty(cluster, earlier)
             self._cluster = cluster
             if self._duty != earlier:
-                self._host.replace(DUTY_FILE, json.dumps(self._duty._asdict()))
+                self._host.replace(DUTY_FILE, DUTY_FORMAT.dump(self._duty))
 
     def _is_overdue(self) -> bool:
         config = read_node_files(self._host)
