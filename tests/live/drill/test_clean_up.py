@@ -23,8 +23,8 @@ SCRIPT = """
 import signal, sys, time
 signal.signal(signal.SIGHUP, signal.HANGUP)
 from pathlib import Path
-from osvc_ha.admin.drill.load import start_client, wait_flowing
-from osvc_ha.admin.drill.processes import Run, listening, reserve, wait_until
+from osvc_ha.lab.load import start_client, wait_flowing
+from osvc_ha.lab.processes import Run, listening, reserve, wait_until
 from osvc_ha.host import Host
 
 def redis(port, *more):

@@ -12,6 +12,7 @@ import json
 import os
 import struct
 import subprocess
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -72,7 +73,7 @@ class BootingMachines(Machines):
         wanted = {"name": name, "disk": f"{DISKS}/{name}", "image": str(self._image), "mounts": contents.mounts, "files": files}
         wanted |= {"links": {**LINKS, **contents.links}, "cgroups": [str(folder / self.cgroup(name)) for folder in self._cgroups]}
         self._remove_cgroups(name)
-        argv = [*UNSHARE[:3], *self._enter("switch", "-m"), *UNSHARE[3:], "--mount", "/usr/bin/python3", "-B", str(INIT)]
+        argv = [*UNSHARE[:3], *self._enter("switch", "-m"), *UNSHARE[3:], "--mount", sys.executable, "-B", str(INIT)]
         self._parents[name] = parent = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert parent.stdin is not None
         print(json.dumps(wanted), file=parent.stdin, flush=True)

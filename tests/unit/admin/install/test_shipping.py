@@ -12,7 +12,7 @@ import pytest
 import osvc_ha
 
 TREE = Path(osvc_ha.__file__).parent.parent
-PARTS = ("osvc_ha", "hooks", "service_templates", "setup.cfg", "setup.py", "pyproject.toml", "README.md", "LICENSE")
+PARTS = ("osvc_ha", "hooks", "service_templates", "setup.cfg", "setup.py", "pyproject.toml", "README.md", "CHANGELOG.md", "LICENSE")
 
 
 @pytest.fixture(scope="module")
