@@ -12,7 +12,7 @@ from osvc_ha.cluster.overlap import find_hindrance, spell_twin
 from osvc_ha.cluster.projects import locate_scheduler
 from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.project.backup.settings import Settings, _write_scheduler
-from tests.support.sites.compose_project import bind, cluster_with, convert_resolved
+from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
 
 PORT = {"ports": [{"published": "8080", "target": 80, "protocol": "tcp"}]}
 
