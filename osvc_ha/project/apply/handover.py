@@ -17,7 +17,7 @@ from osvc_ha.machine import node_files
 from osvc_ha.machine.issuing import self_signed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.project.translate.groups import enclosing
+from osvc_ha.project.translate.groups import list_enclosing
 from osvc_ha.project.translate.project import File
 from osvc_ha.project.translate.proxy import CERTIFICATE, DOMAIN, FILES, KEY, Proxy
 
@@ -62,7 +62,7 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
 def _resolve_original(source: str, proxy: Proxy, deployment: Deployment) -> str:
     """Return a source's path without links; "" if this node has none. ApplyError if a link leads it out of its mount."""
     mounted = {mount.source for mount in proxy.container.mounts}
-    mount = next((outer for outer in reversed(enclosing(source)) if outer in mounted), source)
+    mount = next((outer for outer in reversed(list_enclosing(source)) if outer in mounted), source)
     if not (original := deployment.find_original(source)):
         return ""
     real = os.path.realpath(original)

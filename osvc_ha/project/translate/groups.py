@@ -66,7 +66,7 @@ class Group:
 
     def find_folder(self, source: str) -> str:
         """Return the one of its folders that has a mount's source; "" if none has."""
-        return next((outer for outer in enclosing(source) if outer in self.folders), "")
+        return next((outer for outer in list_enclosing(source) if outer in self.folders), "")
 
     def locate_copy(self, source: str) -> str:
         """Return where the replicated folder has a mount's source."""
@@ -74,7 +74,7 @@ class Group:
         return f"{data_of(self.path)}/{self.folders[root]}{source[len(root) :]}"
 
 
-def groups_of(
+def form_groups(
     containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry], holders: Sequence[Sequence[str]] = ()
 ) -> Tuple[List[Group], List[AdoptedStore]]:
     """Return the groups, those of earlier imports first, and the stores. ConfigError for a wrong option.
@@ -92,7 +92,7 @@ def groups_of(
         taken.add(names[name])
     replaced = _adopt_stores(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
-    users = _users_of_folders(left)
+    users = _map_folder_users(left)
     ages = {name: age for age, name in enumerate(choices.services)}
     ties = [[name, *container.joins] for name, container in left.items()] + together
     # A replicated folder cannot be split, and it is found by the name of its service.
@@ -136,10 +136,11 @@ def _rank_containers(containers: Mapping[str, Container]) -> Dict[str, int]:
 
 
 def _refuse_mixed(group: Group, choices: Choices) -> None:
-    for container in (container for container in group.containers if container.everywhere != group.everywhere):
-        one, other = (group.containers[0], container)[:: 1 if group.everywhere else -1]
-        remedy = f"add {choices.advise('everywhere', other.name)}, or part them"
-        raise ConfigError(f"--everywhere {one.name}: it forms one service with {other.name}; {remedy}")
+    everywhere = [container.name for container in group.containers if container.everywhere]
+    others = [container.name for container in group.containers if not container.everywhere]
+    if everywhere and others:
+        remedy = f"add {choices.advise('everywhere', others[0])}, or part them"
+        raise ConfigError(f"--everywhere {everywhere[0]}: it forms one service with {others[0]}; {remedy}")
 
 
 def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
@@ -151,8 +152,9 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
     for name in (choices.proxy, *named):
         if name and name not in services:
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
-    for way in (way for _, _, way in ways if way not in ("no", AUTO) and not WAY.fullmatch(way)):
-        raise ConfigError(f"--replicate {way}: write auto, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
+    for _, _, way in ways:
+        if way not in ("no", AUTO) and not WAY.fullmatch(way):
+            raise ConfigError(f"--replicate {way}: write auto, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
     for name, profile in project.inactive.items():
         report.append(Entry(f"services.{name}", REFUSED, f"its profile is not active; add {choices.advise('profile', profile)}"))
     for name, fields in list(services.items()):
@@ -170,13 +172,15 @@ def _adopt_stores(
     for container in containers.values():
         for name in container.calls - {container.name}:
             callers[name].append(container)
-    for name in (name for name in kinds if not callers[name]):
+    for name in kinds:
+        if callers[name]:
+            continue
         # Some image has this name built in.
         callers[name] = [other for other in containers.values() if other.reaches(containers[name]) and other.name not in kinds]
         for caller in callers[name]:
             caller.calls.add(name)
             caller.needs.add(name)
-    shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
+    shared = {source for source, users in _map_folder_users(containers).items() if len(set(users)) > 1}
     found = dict[str, AdoptedStore]()
     for name, container in containers.items():
         if name in kinds and name not in (*choices.keep, *choices.everywhere):
@@ -190,9 +194,11 @@ def _adopt_stores(
                 report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
         if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
             # Some image has this name built in.
-            for other in (other for other in containers.values() if other.reaches(container)):
+            neighbours = [other for other in containers.values() if other.reaches(container)]
+            for other in neighbours:
                 container.calls.add(other.name)
-                other.needs.update([name] if other.name not in kinds else [])
+                if other.name not in kinds:
+                    other.needs.add(name)
     return found
 
 
@@ -207,17 +213,17 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
     return kinds
 
 
-def enclosing(source: str) -> Tuple[str, ...]:
+def list_enclosing(source: str) -> Tuple[str, ...]:
     """Return a source and the folders above it, the outermost first."""
     parts = source.split("/")
     return tuple(filter(None, ("/".join(parts[: end + 1]) for end in range(len(parts)))))
 
 
-def _users_of_folders(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
-    """A mount inside of another one belongs to the outer one."""
+def _map_folder_users(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
+    """Map each written folder to the containers that mount it. A mount inside of another one belongs to the outer one."""
     mounts = [(name, mount) for name, one in containers.items() for mount in one.mounts if mount.is_data and mount.source not in one.apart]
     sources = {mount.source for _, mount in mounts}
-    roots = {source: next(outer for outer in enclosing(source) if outer in sources) for source in sources}
+    roots = {source: next(outer for outer in list_enclosing(source) if outer in sources) for source in sources}
     users: Dict[str, List[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
     for name, mount in mounts:
         users.get(roots[mount.source], []).append(name)
@@ -230,7 +236,9 @@ def find_connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
     for tie in ties:
         largest = max((sets.setdefault(name, {name}) for name in tie), key=len)
         for name in tie:
-            for member in () if sets[name] is largest else sets[name]:
+            if sets[name] is largest:
+                continue
+            for member in sets[name]:
                 largest.add(member)
                 sets[member] = largest
     return {id(members): members for members in sets.values()}.values()

@@ -64,7 +64,8 @@ def list_tables(cluster: Cluster) -> Dict[str, Table]:
     found = {}
     for path, service in cluster.objects.items():
         with suppress(ConfigError):
-            found.update({path: read_table(service)} if has_table(service) else {})
+            if has_table(service):
+                found[path] = read_table(service)
     return found
 
 
@@ -78,14 +79,16 @@ def choose_subnet(project: Project, choices: Choices, cluster: Cluster) -> IPv4N
     used.update({table.subnet: other for other, table in tables.items() if other != path})
     if choices.subnet:
         subnet = parse_subnet(choices.subnet)
-        for taken in filter(subnet.overlaps, used):
-            raise ConfigError(f"--subnet {subnet}: it overlaps {taken} of {used[taken]}; choose another one")
+        for taken, owner in used.items():
+            if subnet.overlaps(taken):
+                raise ConfigError(f"--subnet {subnet}: it overlaps {taken} of {owner}; choose another one")
         return subnet
     for whole in RANGES:
         subnets = list(whole.subnets(new_prefix=PREFIX_LENGTH))
         first = int(digest(choices.namespace), 16) % len(subnets)
-        for subnet in (subnet for subnet in subnets[first:] + subnets[:first] if not any(map(subnet.overlaps, used))):
-            return subnet
+        for subnet in subnets[first:] + subnets[:first]:
+            if not any(map(subnet.overlaps, used)):
+                return subnet
     raise ConfigError(f"{' and '.join(map(str, RANGES))} are in use; name a free /{PREFIX_LENGTH} with --subnet")
 
 
@@ -96,7 +99,8 @@ def _list_used(project: Project, cluster: Cluster, bridge: str) -> Iterator[Tupl
     texts += ((node.address or cluster.resolved.get(name), f"the node {name}") for name, node in cluster.nodes.items())
     for text, owner in texts:
         with suppress(ValueError):
-            if isinstance(found := ip_network(str(text), strict=False), IPv4Network):
+            found = ip_network(str(text), strict=False)
+            if isinstance(found, IPv4Network):
                 yield found, owner
 
 
@@ -115,7 +119,8 @@ def plan_network(
     earlier = list_tables(cluster).get(path, Table(subnet))
     places = [(one, group.path, EVERYWHERE if group.everywhere else ONE, group.moves) for group in groups for one in group.containers]
     places += [(store.container, f"{choices.namespace}/svc/{store.name}", STORE, False) for store in stores]
-    places += [(*proxy, NODE, False)] if proxy else []
+    if proxy:
+        places.append((*proxy, NODE, False))
     keys = {store.container.name: store.name for store in stores}
     for name in sorted({container.name for container, *_ in places} - keys.keys(), key=lambda name: (allowed(name) != name, name)):
         keys[name] = allowed(name, keys.values())
@@ -124,7 +129,8 @@ def plan_network(
     for container, service, kind, moves in sorted(places, key=lambda place: place[0].name):
         if kind == NODE or container.fields.get("network_mode", "bridge") in ("bridge", "default"):
             known = earlier.members.get(keys[container.name])
-            if not (number := known.number if known and known.kind == kind else next(spare[kind], 0)):
+            number = known.number if known and known.kind == kind else next(spare[kind], None)
+            if not number:
                 raise ConfigError(f"services.{container.name}: a project has addresses for {len(NUMBERS[kind])} of its kind; split it")
             members[container.name] = _describe_member(Member(kind, number, service.rpartition("/")[2]), container, moves, project)
     internal = (_name_network(key, project) for key, fields in project.document.get("networks", {}).items() if fields.get("internal"))
@@ -137,7 +143,7 @@ def plan_network(
 
 
 def _list_free_numbers(kind: str, earlier: Table) -> List[int]:
-    """The container of a former member may still run."""
+    """Return the numbers that no earlier member has had. The container of a former member may still run."""
     taken = {member.number for member in earlier.members.values() if member.kind == kind != NODE}
     return [number for number in NUMBERS[kind] if number not in taken]
 
@@ -160,11 +166,11 @@ def _describe_member(member: Member, container: Container, moves: bool, project:
         networks=aliases,
         fixed={network: own["ipv4_address"] for network, own in networks.items() if own.get("ipv4_address")},
         udp=tuple(dict.fromkeys((int(port["published"]), int(port["target"])) for port in ports)),
-        mac=fields.get("mac_address", "").lower() * (member.kind == ONE),
+        mac=fields.get("mac_address", "").lower() if member.kind == ONE else "",
         own_dns=bool(fields.get("dns")) and member.kind != NODE,
     )
 
 
 def _keep_names(names: Sequence[str]) -> Tuple[str, ...]:
-    """No resolver would ask for any other."""
+    """Return the valid host names among these. No resolver would ask for any other."""
     return tuple(dict.fromkeys(name.lower() for name in names if re.fullmatch(NAME, name, re.ASCII)))

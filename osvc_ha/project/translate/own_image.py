@@ -72,7 +72,10 @@ def _has_vendors_sign(container: Container) -> bool:
 
 
 def _is_server(container: Container, signs: Signs, project: Project) -> bool:
-    """The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data."""
+    """Does it run such a server?
+
+    The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data.
+    """
     command = " ".join(container.words)
     is_named = container.product in signs.products
     folders = (*signs.folders, *(signs.common_folders if is_named else ()))
@@ -112,7 +115,8 @@ def _find_value(container: Container, variables: Iterable[str]) -> Optional[str]
     """Return the first value as the official images read it: from the variable, or from the file that VARIABLE_FILE names."""
     for variable in variables:
         file = container.files.get(container.variables.get(f"{variable}_FILE", ""))
-        if value := file.text.rstrip("\n") if file else container.variables.get(variable):
+        value = file.text.rstrip("\n") if file else container.variables.get(variable)
+        if value:
             return value
     return None
 
@@ -155,5 +159,6 @@ def account_for_keys(store: AdoptedStore, choices: Choices) -> Iterator[Entry]:
         "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port, which only the nodes reach"),
         **dict.fromkeys(("shm_size", "mem_limit", "cpus", "pids_limit"), limit),
     }
-    for key in (key for key, value in container.fields.items() if value is not None):
-        yield Entry(f"services.{container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own")))
+    for key, value in container.fields.items():
+        if value is not None:
+            yield Entry(f"services.{container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own")))

@@ -51,11 +51,12 @@ def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
     """Yield the databases in a group's writable mounts."""
     for container in group.containers:
         for number, mount in enumerate(container.mounts):
-            if mount.writable and mount.is_data and (database := project.find_database(mount.source)):
+            database = project.find_database(mount.source) if mount.writable and mount.is_data else None
+            if database:
                 yield Mounted(container.name, f"services.{container.name}.volumes.{number}.data", database)
 
 
-def place(group: Group, project: Project, choices: Choices, deployed_way: str, proxy: str, report: List[Entry]) -> None:
+def place_group(group: Group, project: Project, choices: Choices, deployed_way: str, proxy: str, report: List[Entry]) -> None:
     """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it. proxy: a Traefik that stays."""
     if group.everywhere:
         group.carried = dict(_list_carried(group, project))
@@ -73,7 +74,9 @@ def place(group: Group, project: Project, choices: Choices, deployed_way: str, p
     if servers and asked == COPIES:
         raise ConfigError(f"--replicate: copies would damage the files of the server {servers[0].name}; write {servers[0].name}=snapshots")
     # A server's files may be only a backup, so the user can insist. And a service that is replicated has its current data there.
-    stores = [*(server.name for server in servers), *(() if COPIES in (asked, deployed_way) else suspects)]
+    stores = [server.name for server in servers]
+    if COPIES not in (asked, deployed_way):
+        stores += suspects
     group.ties = _explain_ties(group, project, choices)
     routed = (one for one in group.containers if proxy and one.is_routed and not one.everywhere and one.name != proxy)
     group.ties = {**{one.name: f"is served by {proxy}, which sees only one node; run that on every node" for one in routed}, **group.ties}
@@ -95,19 +98,24 @@ def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounte
         return deployed_way, "its current data is replicated that way"
     if servers:
         return SNAPSHOTS, f"{servers[0]} is a database server"
-    for found in (found for found in databases if found.database.product not in (SQLITE, SQLITE_WAL)):
-        return SNAPSHOTS, f"{found.container} has files of {found.database.product}"
-    writers = list(filter(_has_volume, group.containers))
-    for unknown in (container for container in writers if not PLAIN_IMAGE.match(container.image)):
-        return SNAPSHOTS, f"it is not known how {unknown.name} writes its files"
+    for found in databases:
+        if found.database.product not in (SQLITE, SQLITE_WAL):
+            return SNAPSHOTS, f"{found.container} has files of {found.database.product}"
+    for container in group.containers:
+        if _has_volume(container) and not PLAIN_IMAGE.match(container.image):
+            return SNAPSHOTS, f"it is not known how {container.name} writes its files"
     return COPIES, "its programs write only plain files and SQLite"
 
 
 def _advise_way(group: Group, choices: Choices, way: str) -> str:
-    """The option replaces its remembered values, and the other services would stop moving without theirs."""
+    """Say which option lets a group move.
+
+    The option replaces its remembered values, and the other services would stop moving without theirs.
+    """
     members = {container.name for container in group.containers}
     others = " ".join(f"--replicate {other}" for other in choices.replicate if other.rpartition("=")[0] not in members)
-    return f"`--replicate {way}` lets it move" + (f", together with `{others}` for the other services" if others else "")
+    advice = f"`--replicate {way}` lets it move"
+    return f"{advice}, together with `{others}` for the other services" if others else advice
 
 
 def _list_risks(group: Group, databases: List[Mounted], suspects: List[str]) -> Iterator[Entry]:
@@ -116,7 +124,9 @@ def _list_risks(group: Group, databases: List[Mounted], suspects: List[str]) -> 
             yield Entry(found.key, REFUSED, found.loss)
         elif group.way == COPIES:
             yield Entry(found.key, KEPT, f"{found.database.warning}; unless {found.container} can rebuild them, it needs snapshots")
-    for name in set(suspects) - {found.container for found in databases} if group.way == COPIES else ():
+    if group.way != COPIES:
+        return
+    for name in set(suspects) - {found.container for found in databases}:
         yield Entry(f"services.{name}.volumes", KEPT, "copies may leave a server's files damaged after a power cut; it needs snapshots")
 
 
@@ -146,8 +156,13 @@ def _explain_ties(group: Group, project: Project, choices: Choices) -> Dict[str,
 
 
 def _list_loose_mounts(container: Container, group: Group, project: Project, choices: Choices) -> Iterator[Tie]:
-    """What lies outside of the project may be a library of terabytes, so it is not copied."""
-    for mount in (mount for mount in container.mounts if not mount.writable and not group.find_folder(mount.source)):
+    """Yield the ties by what it only reads, or does not keep.
+
+    What lies outside of the project may be a library of terabytes, so it is not copied.
+    """
+    for mount in container.mounts:
+        if mount.writable or group.find_folder(mount.source):
+            continue
         if mount.source in container.apart:
             yield Tie(f"reads {mount.source}, where other containers write", "mount only its own folders")
         elif is_unshared(mount, container) and not is_within(mount.source, project.directory) and container.name not in choices.movable:
@@ -170,7 +185,8 @@ def note_unseen_folders(groups: Sequence[Group], moved: Sequence[Container], rep
     for container in (container for group in groups for container in group.containers):
         for number, mount in enumerate(container.mounts):
             others = (one for one in owners if one is not container and mount.source in container.apart)
-            if names := sorted(one.name for one in others if any(_overlaps(mount, theirs) for theirs in one.mounts)):
+            names = sorted(one.name for one in others if any(_overlaps(mount, theirs) for theirs in one.mounts))
+            if names:
                 how = f"it will no longer see the current data of {name_some(names)}; the originals stay there, and grow old"
                 report.append(Entry(f"services.{container.name}.volumes.{number}.data", REFUSED, how))
 

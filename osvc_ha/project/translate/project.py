@@ -116,16 +116,19 @@ class Keys:
         fields = self._left
         for name in above:
             fields = fields.get(name) or {}
-        if (value := fields.pop(last, None)) is not None:
+        value = fields.pop(last, None)
+        if value is not None:
             self.note(key, CHANGED if how else KEPT, how)
         return value
 
     def each(self, key: str) -> Iterator[Keys]:
         """Yield the members of a list or a mapping."""
         members = self._left.pop(key, None) or ()
-        for name, fields in members.items() if isinstance(members, dict) else enumerate(members):
+        named = members.items() if isinstance(members, dict) else enumerate(members)
+        for name, fields in named:
             self.note(f"{key}.{name}", KEPT)
-            yield (member := Keys(fields or {}, f"{self._path}{key}.{name}.", self._report))
+            member = Keys(fields or {}, f"{self._path}{key}.{name}.", self._report)
+            yield member
             member.refuse_rest()
 
     def note(self, key: str, verdict: str, how: str = "") -> None:
@@ -134,22 +137,23 @@ class Keys:
 
     def refuse_rest(self, why: str = "the importer has no equivalent for it") -> None:
         """Account for everything that was not taken."""
-        for key in _leaves(self._left, ""):
+        for key in _list_leaves(self._left, ""):
             self.note(key, REFUSED, "an extension does nothing" if key.rpartition(".")[2].startswith("x-") else why)
         self._left = {}
 
 
-def _leaves(fields: Mapping[str, Any], prefix: str) -> Iterator[str]:
+def _list_leaves(fields: Mapping[str, Any], prefix: str) -> Iterator[str]:
     for key, value in fields.items():
         if isinstance(value, dict) and not key.startswith("x-"):
-            yield from _leaves(value, f"{prefix}{key}.")
+            yield from _list_leaves(value, f"{prefix}{key}.")
         elif value is not None:
             yield prefix + key
 
 
 def name_some(names: Sequence[str]) -> str:
     """Return the first few names, and how many more there are."""
-    return ", ".join(names[:MOST_NAMED]) + (f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else "")
+    named = ", ".join(names[:MOST_NAMED])
+    return f"{named} and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else named
 
 
 def digest(text: str, length: int = 6) -> str:
@@ -160,5 +164,6 @@ def digest(text: str, length: int = 6) -> str:
 def allowed(name: str, taken: Collection[str] = ()) -> str:
     """Return a name that both agents allow."""
     plain = re.sub("[^a-z0-9]+", "-", name.lower()).strip("-")
-    plain = f"app-{plain}".rstrip("-") if not plain[:1].isalpha() or RESERVED.fullmatch(plain) else plain
+    if not plain[:1].isalpha() or RESERVED.fullmatch(plain):
+        plain = f"app-{plain}".rstrip("-")
     return f"{plain[: LONGEST_NAME - 7]}-{digest(name)}" if len(plain) > LONGEST_NAME or plain in taken else plain

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import PurePath
-from typing import Dict, List, NamedTuple, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.conventions import OLDEST_TRAEFIK, TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_OPTION
@@ -20,7 +20,7 @@ from .containers import Container, Mount, is_within
 from .default_rule import list_default_rules
 from .project import CHANGED, REFUSED, Entry, File, Kept, Keys, Project, digest
 from .proxy_settings import VARIABLE, find_mount, read_static
-from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
+from .secrets import Secrets, find_secrets, hide_secrets, list_secrets
 from .ties import EVERYWHERE, LOOPBACK
 
 TEMPLATE = "http-traefik"
@@ -73,10 +73,10 @@ class Proxy(NamedTuple):
     @property
     def directory(self) -> str:
         """Where each node has its files."""
-        return directory_of(self.path)
+        return locate_directory(self.path)
 
 
-def directory_of(path: str) -> str:
+def locate_directory(path: str) -> str:
     """Return the template's directory for a service."""
     return f"/var/lib/osvc_ha/traefik/{short_name(path)}"
 
@@ -91,7 +91,9 @@ def take_over(
     proxy = draft.convert(path, template)
     template_of_rule = draft.get("providers.docker.defaultrule")
     routed = (one for one in others if one.is_routed)
-    for other, rules in [(other, list_default_rules(other, template_of_rule, project.name)) for other in routed]:
+    # All rules first, because one may raise Kept.
+    default_rules = [(other, list_default_rules(other, template_of_rule, project.name)) for other in routed]
+    for other, rules in default_rules:
         other.labels.update(rules)
     for other in others:
         entries += _mount_copies(other, proxy)
@@ -102,19 +104,21 @@ def take_over(
     return proxy
 
 
-def _find_copy(mount: Mount, container: Container, copies: Mapping[str, Copy]) -> str:
-    """Return where a mount of another container lies among Traefik's copies; "" if it does not. The dynamic files come first."""
+def _find_copy(mount: Mount, container: Container, copies: Mapping[str, Copy]) -> Optional[str]:
+    """Return where a mount of another container lies among Traefik's copies; None if it does not. The dynamic files come first."""
     if not mount.is_data or mount.target in container.files or (mount.source in container.apart and not container.everywhere):
-        return ""
+        return None
     inside = (name + mount.source[len(copy.source) :] for name, copy in copies.items() if is_within(mount.source, copy.source))
-    return min(inside, key=lambda name: not name.startswith(TRAEFIK_DYNAMIC), default="")
+    return min(inside, key=lambda name: not name.startswith(TRAEFIK_DYNAMIC), default=None)
 
 
 def _mount_copies(other: Container, proxy: Proxy) -> Iterator[Entry]:
     for number, mount in enumerate(other.mounts):
         if name := _find_copy(mount, other, proxy.copies):
             other.mounts[number] = mount._replace(kind="bind", source=f"{proxy.directory}/{name}")
-            how = f"it gets the copy of {proxy.container.name} on its node" + (", and sees no other node's" if not other.everywhere else "")
+            how = f"it gets the copy of {proxy.container.name} on its node"
+            if not other.everywhere:
+                how += ", and sees no other node's"
             yield Entry(f"services.{other.name}.volumes.{number}.data", CHANGED if other.everywhere else REFUSED, how)
 
 
@@ -125,7 +129,7 @@ class _Draft:
         self._keys = keys
         self._resolver = resolver
         self._static = read_static(container, project)
-        self._known = {*list_secrets(project), *secrets_among(container.variables)}
+        self._known = {*list_secrets(project), *find_secrets(container.variables)}
         self._secrets = Secrets(self._known, project)
         inline = (file.text for file in container.files.values() if file not in project.files.values())
         variables = (value for name, value in container.variables.items() if name.startswith(VARIABLE))
@@ -138,7 +142,7 @@ class _Draft:
         """Return a static setting, whatever the case of its name."""
         return next((value for name, value in self._static.items() if name.lower() == setting.lower()), "")
 
-    def _has(self, section: str) -> bool:
+    def _has_section(self, section: str) -> bool:
         return any(f"{name.lower()}.".startswith(f"{section}.") for name in self._static) and self.get(section).lower() != "false"
 
     def refuse_unfit(self, others: List[Container]) -> None:
@@ -147,13 +151,16 @@ class _Draft:
         version = re.search(r":v?(\d+)\.(\d+)", container.image.rpartition("/")[2])
         if version and tuple(map(int, version.groups())) < OLDEST_TRAEFIK:
             raise Kept(f"the nodes need Traefik {OLDEST_TRAEFIK[0]}.{OLDEST_TRAEFIK[1]} or later")
-        if not self._has("providers.docker") or self._has("providers.swarm"):
+        if not self._has_section("providers.docker") or self._has_section("providers.swarm"):
             raise Kept("it does not read the labels of Docker's containers")
         for other in others:
             self._refuse_sharing(other)
 
     def _refuse_sharing(self, other: Container) -> None:
-        """What one container writes for Traefik would reach only the Traefik of its own node."""
+        """Raise Kept for a container that shares Traefik's files.
+
+        What one container writes for Traefik would reach only the Traefik of its own node.
+        """
         if self._container.name in other.joins:
             raise Kept(f"{other.name} shares its namespaces or volumes")
         written = (mount.source for mount in other.mounts if mount.writable and mount.is_data and mount.source not in other.apart)
@@ -164,7 +171,7 @@ class _Draft:
     def convert(self, path: str, template: Sections) -> Proxy:
         """Return the service."""
         container = self._container
-        directory = directory_of(path)
+        directory = locate_directory(path)
         addresses = dict(self._place_entry_points())
         ports = {name: int(at.rpartition(":")[2].removesuffix("/tcp")) for name, at in addresses.items() if not at.endswith("/udp")}
         secure = self._choose_secure(addresses)
@@ -190,8 +197,8 @@ class _Draft:
         self._account_for_rest(path)
 
         def write_config(hides: bool) -> Sections:
-            settings = (self._spell(name, value, hides) for name, value in options.items())
-            words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
+            settings = (self._spell_setting(name, value, hides) for name, value in options.items())
+            words = (f"{option}={self._spell_setting(name, value, hides)}" for option, name, value in arguments)
             names = [f"--dns={self._resolver}", "--dns-option=ndots:0"]
             if working_dir:
                 names.append(f"--workdir={working_dir}")
@@ -204,10 +211,9 @@ class _Draft:
             container, path, config, hide_secrets(write_config(True), self._known, self._project), self._copies, self._texts, ports
         )
 
-    def _spell(self, name: str, value: str, hides: bool) -> str:
-        secret = re.search(r"(?i)password|token|secret|hmac|api-?key|eab\.kid|auth\.users|authorization", name) or self._secrets.within(
-            value
-        )
+    def _spell_setting(self, name: str, value: str, hides: bool) -> str:
+        has_secret_name = re.search(r"(?i)password|token|secret|hmac|api-?key|eab\.kid|auth\.users|authorization", name)
+        secret = has_secret_name or self._secrets.may_be_in(value)
         # A list of a file has become one value with commas.
         pieces = filter(self._secrets.is_filled_in, self._static.get(name, value).split(","))
         filled_in = value in self._filled_in or any(piece in text for piece in pieces for text in self._filled_in)
@@ -218,7 +224,8 @@ class _Draft:
         given = {match[1]: value for name, value in self._static.items() if (match := ADDRESS.match(name)) and match[1] != "traefik"}
         published = {(str(port["target"]), port["protocol"]): port for port in self._keys.take("ports", "every node has them") or ()}
         for name, address in (given or {"http": ":80"}).items():
-            if not (match := re.fullmatch(r"(.*):(\d+)(?:/(tcp|udp))?", address.lower())):
+            match = re.fullmatch(r"(.*):(\d+)(?:/(tcp|udp))?", address.lower())
+            if not match:
                 raise Kept(f"its entry point {name} has no port")
             port = published.get((match[2], match[3] or "tcp"), {})
             suffix = "/udp" if match[3] == "udp" else ""
@@ -229,8 +236,12 @@ class _Draft:
                 number = match[2]
             if at not in (*EVERYWHERE, *LOOPBACK):
                 raise Kept(f"its entry point {name} is published on {at}, which only one node has")
-            closed = at in LOOPBACK or not number.isdecimal()
-            yield name, f"{'127.0.0.1' * closed}:{number if number.isdecimal() else match[2]}{suffix}"
+            if not number.isdecimal():
+                yield name, f"127.0.0.1:{match[2]}{suffix}"
+            elif at in LOOPBACK:
+                yield name, f"127.0.0.1:{number}{suffix}"
+            else:
+                yield name, f":{number}{suffix}"
 
     def _choose_secure(self, addresses: Mapping[str, str]) -> str:
         """Return the entry point at which the nodes reach each other by TLS."""
@@ -238,8 +249,9 @@ class _Draft:
         for name in opened:
             if ":443" in (addresses[name], self.get(f"entrypoints.{name}.address")):
                 return name
-        if secure := [name for name in opened if self._has(f"entrypoints.{name.lower()}.http.tls")]:
-            return secure[0]
+        for name in opened:
+            if self._has_section(f"entrypoints.{name.lower()}.http.tls"):
+                return name
         self._keys.note("settings.entrypoints.osvc-hop", CHANGED, "it is added on port 443, because the nodes reach each other by TLS")
         return "osvc-hop"
 
@@ -247,7 +259,8 @@ class _Draft:
         for name, value in self._static.items():
             key = f"settings.{name}"
             lower = name.lower()
-            if instead := next((words for start, words in REPLACED.items() if lower.startswith(start)), ""):
+            instead = next((words for start, words in REPLACED.items() if lower.startswith(start)), None)
+            if instead is not None:
                 self._keys.note(key, CHANGED, instead)
             elif not TRAEFIK_OPTION.match(f"{name}=") or not PLAIN.match(value):
                 raise Kept(f"the agents would change the characters of its setting {name}")
@@ -258,12 +271,13 @@ class _Draft:
                 self._keys.note(f"settings.certificatesresolvers.{challenge[1]}", REFUSED, how)
         for name, address in addresses.items():
             if name != secure:
-                yield (f"entryPoints.{name}.address", address)
-            if not address.endswith("/udp") and not self.get(setting := f"entryPoints.{name}.forwardedHeaders.trustedIPs"):
+                yield f"entryPoints.{name}.address", address
+            setting = f"entryPoints.{name}.forwardedHeaders.trustedIPs"
+            if not address.endswith("/udp") and not self.get(setting):
                 yield setting, TRAEFIK_NODES
 
     def _is_bare_section(self, lower: str, value: str) -> bool:
-        """Such a setting only switches its section on. It would replace what the section has."""
+        """Does a setting only switch its section on? It would replace what the section has."""
         ours = lower in ("api", "providers.docker", "providers.file")
         return value in ("true", "") and (ours or any(name.lower().startswith(f"{lower}.") for name in self._static))
 
@@ -277,21 +291,27 @@ class _Draft:
             if not PLAIN.match(mount.target) or mount.options or not (mount.is_data or PLAIN.match(mount.source)):
                 raise Kept(f"the agents cannot repeat its mount at {mount.target}")
             if mount.is_data:
-                self._copies[name := _name_copy(mount.target)] = Copy(mount.source, mount.writable)
+                name = _name_copy(mount.target)
+                self._copies[name] = Copy(mount.source, mount.writable)
                 yield f"{{env.directory}}/{name}:{mount.target}:{'rw' if mount.writable else 'ro'}"
             elif mount.kind == "bind" and not mount.source.endswith(".sock") and mount.source not in self._project.absent:
                 keys.note(f"volumes.{mount.source}", CHANGED, "it belongs to the system, so each node uses its own")
                 yield f"{mount.source}:{mount.target}:{'rw' if mount.writable else 'ro'}"
         for target in sorted(container.files.keys() - {mount.target for mount in container.mounts}):
-            self._texts[name := _name_copy(target)] = container.files[target]
+            name = _name_copy(target)
+            self._texts[name] = container.files[target]
             yield f"{{env.directory}}/{name}:{target}:ro"
         for name, store in self._static.items():
             if re.fullmatch(r"(?i)certificatesresolvers\.[^.]+\.acme\.storage", name) and not find_mount(container, store):
                 raise Kept(f"ACME's {store} is in no volume, so each start would order all certificates again")
 
     def _carry_dynamic(self) -> None:
-        """Traefik has one directory for dynamic files. It takes the first default certificate by name, so these come before ours."""
-        if not (path := self._dynamic.rstrip("/")):
+        """Carry the dynamic files over.
+
+        Traefik has one directory for dynamic files. It takes the first default certificate by name, so these come before ours.
+        """
+        path = self._dynamic.rstrip("/")
+        if not path:
             return
         name = f"{TRAEFIK_DYNAMIC}/{FILES}{'' if self.get('providers.file.directory') else PurePath(path).suffix}"
         if mount := find_mount(self._container, path):
@@ -305,8 +325,9 @@ class _Draft:
     def _carry_variables(self) -> None:
         self._keys.take("environment", f"each node has them in {VARIABLES}, which only root reads")
         variables = {name: value for name, value in self._container.variables.items() if not name.startswith(VARIABLE)}
-        for name in (name for name, value in variables.items() if not value.isprintable() or not re.fullmatch(r"[A-Za-z_]\w*", name)):
-            raise Kept(f"its variable {name} does not fit into one line of a file")
+        for name, value in variables.items():
+            if not value.isprintable() or not re.fullmatch(r"[A-Za-z_]\w*", name):
+                raise Kept(f"its variable {name} does not fit into one line of a file")
         self._texts[VARIABLES] = File("# From Compose.\n" + "".join(f'{name}="{value}"\n' for name, value in variables.items()), 0o600)
 
     def _carry_arguments(self) -> List[Tuple[str, str, str]]:

@@ -38,7 +38,7 @@ def read_static(container: Container, project: Project) -> Dict[str, str]:
 
 
 def _resolve_path(path: str, container: Container) -> str:
-    """Traefik's image starts in /."""
+    """Make a path absolute. Traefik's image starts in /."""
     resolved = PurePosixPath("/")
     for part in PurePosixPath(container.fields.get("working_dir") or "", path).parts:
         resolved = resolved.parent if part == ".." else resolved / part
@@ -46,16 +46,18 @@ def _resolve_path(path: str, container: Container) -> str:
 
 
 def _read_settings(container: Container, project: Project) -> Dict[str, str]:
-    """Traefik takes a file, else its options, else its variables."""
+    """Read the settings where Traefik does: in a file, else in its options, else in its variables."""
     options = dict(_split_options(container))
     named = next((value for name, value in options.items() if name.lower() == "configfile"), "")
     for path in (_resolve_path(name, container) for name in (named, *USUAL) if name):
-        if (text := find_texts(container, path, project).get(path)) is not None:
+        text = find_texts(container, path, project).get(path)
+        if text is not None:
             try:
                 return dict(_flatten(project.parse(path, text), ""))
             except ValueError as error:
                 raise Kept(f"its {path} cannot be read: {error}") from error
-    if named or any(mount.kind == "volume" for mount in filter(None, [find_mount(container, USUAL[0])])):
+    mount = find_mount(container, USUAL[0])
+    if named or (mount is not None and mount.kind == "volume"):
         raise Kept(f"its {named or '/etc/traefik'} is in no folder that the import reads")
     variables = {name[len(VARIABLE) :]: value for name, value in container.variables.items() if name.startswith(VARIABLE)}
     return options or {re.sub(r"\.(\d+)(?=\.)", r"[\1]", name.lower().replace("_", ".")): value for name, value in variables.items()}
@@ -68,7 +70,9 @@ def _split_options(container: Container) -> Iterator[Tuple[str, str]]:
     for word, following in zip(words, (*words[1:], "-")):
         if word.startswith("-"):
             name, equals, value = word.lstrip("-").partition("=")
-            yield name, value if equals else "true" if following.startswith("-") else following
+            if not equals:
+                value = "true" if following.startswith("-") else following
+            yield name, value
 
 
 def _flatten(value: Any, name: str) -> Iterator[Tuple[str, str]]:
@@ -80,7 +84,9 @@ def _flatten(value: Any, name: str) -> Iterator[Tuple[str, str]]:
             yield from _flatten(member, f"{name}[{number}]")
     elif isinstance(value, list):
         if value:
-            yield (name, ",".join(map(str, value)))
-    elif name:
+            yield name, ",".join(map(str, value))
+    elif name and value in (None, {}):
         # An empty section switches its feature on.
-        yield name, "true" if value in (None, {}) else str(value).lower() if isinstance(value, bool) else str(value)
+        yield name, "true"
+    elif name:
+        yield name, str(value).lower() if isinstance(value, bool) else str(value)

@@ -72,7 +72,7 @@ class Draft:
         services = self.project.document["services"].values()
         self.jobs = {name for fields in services for name, need in fields.get("depends_on", {}).items() if need["condition"] == COMPLETES}
 
-    def engine_name(self, name: str) -> str:
+    def name_in_engine(self, name: str) -> str:
         """Return the name of a container in the engine. ConfigError if it is not imported."""
         if name not in self.rids:
             raise ConfigError(f"services.{name}: is not imported, and a container of {self.group.path} shares its namespaces or volumes")
@@ -82,11 +82,12 @@ class Draft:
         """Put a value into the cfg or sec object, and return its key. The agents ignore the case of some keys."""
         keys = self.objects.setdefault(kind, {})
         key = re.sub(r"[^a-z0-9_.-]+", "-", name.lower()).strip(".-")[-100:]
-        key += f"-{digest(name)}" if any(key in others for others in self.objects.values()) else ""
+        if any(key in others for others in self.objects.values()):
+            key += f"-{digest(name)}"
         keys[key] = value
         return key
 
-    def file(self, kind: str, name: str, file: File) -> str:
+    def add_file(self, kind: str, name: str, file: File) -> str:
         """Have each node write a file before a start, and return its path."""
         key = self.keep(kind, name, file.text) if file.text else f"empty-{digest(name)}"
         source = f"{kind}/{self.object_name}/{key}" if file.text else given_files.EMPTY
@@ -105,7 +106,7 @@ class Resource:
         self._section = {
             "type": "docker",
             "image": container.image,
-            "name": draft.engine_name(container.name),
+            "name": draft.name_in_engine(container.name),
             "rm": "true",
             **({} if draft.group.everywhere else {"shared": "true"}),
         }
@@ -113,33 +114,41 @@ class Resource:
         self._own_address = ""
         self._arguments: List[Tuple[str, str]] = []
 
-    def sections(self) -> Tuple[Dict[str, str], Dict[str, str]]:
+    def write_sections(self) -> Tuple[Dict[str, str], Dict[str, str]]:
         """Return the section for the agent, and the same without secrets."""
-        for part in (self._network, self._hosts, self._ports, self._variables, self._mounts, self._labels, self._plain, self._lifecycle):
-            part()
+        self._carry_network()
+        self._carry_hosts()
+        self._carry_ports()
+        self._carry_variables()
+        self._carry_mounts()
+        self._carry_labels()
+        self._carry_plain_keys()
+        self._carry_lifecycle()
         if self._draft.group.way == SNAPSHOTS and self._draft.choices.agent != "3":
             # A snapshot freezes this cgroup, which the engine does not notice. Agent 3 gives each container one by itself.
-            self._add("cgroup-parent", f"osvc_ha.{self._section['name'].replace('-', '_')}.slice")
-        command = self._command()
-        self._order()
+            self._add_option("cgroup-parent", f"osvc_ha.{self._section['name'].replace('-', '_')}.slice")
+        command = self._take_command()
+        self._order_start()
         self._keys.refuse_rest()
-        whole, public = (
-            {
-                **self._section,
-                **({"command": joined(words)} if words else {}),
-                "run_args": joined((pair[side] for pair in self._arguments), "\n    ").replace("--net\n   ", "--net") + self._own_address,
-            }
-            for side, words in enumerate((command, self._secrets.hidden(command)))
-        )
+        whole = self._write_section(command, [word for word, _ in self._arguments])
+        public = self._write_section(self._secrets.hide_words(command), [word for _, word in self._arguments])
         return whole, public
 
-    def _add(self, option: str, value: object, key: str = "", secret: bool = False) -> None:
-        """key: of a value that people write freely."""
-        word = f"--{option}={_text(value)}"
+    def _write_section(self, command: Sequence[str], arguments: Sequence[str]) -> Dict[str, str]:
+        section = dict(self._section)
+        if command:
+            section["command"] = joined(command)
+        section["run_args"] = joined(arguments, "\n    ").replace("--net\n   ", "--net") + self._own_address
+        return section
+
+    def _add_option(self, option: str, value: object, key: str = "", secret: bool = False) -> None:
+        """Add an option of `docker run`. key: of a value that people write freely."""
+        word = f"--{option}={_spell_value(value)}"
         self._refuse_unwritable(key or option, [word])
-        if secret := secret or bool(key and self._secrets.within(_text(value))):
+        secret = secret or bool(key and self._secrets.may_be_in(_spell_value(value)))
+        if secret:
             self._keys.note(key, CHANGED, IN_CONFIG)
-        name = f"{_text(value).partition('=')[0]}=" if option in ("env", "label") else ""
+        name = f"{_spell_value(value).partition('=')[0]}=" if option in ("env", "label") else ""
         self._arguments.append((word, f"--{option}={name}{HIDDEN}" if secret else word))
 
     def _refuse_unwritable(self, key: str, words: Iterable[str]) -> None:
@@ -147,31 +156,31 @@ class Resource:
             what = "an empty argument or a control character, which the agent would lose"
             raise ConfigError(f"services.{self._container.name}.{key}: has {what}; pass it through a variable and `sh -c`")
 
-    def _network(self) -> None:
+    def _carry_network(self) -> None:
         keys = self._keys
         draft = self._draft
         for key in ("pid", "ipc"):
             if mode := keys.take(key):
-                self._add(key, f"container:{draft.engine_name(mode[8:])}" if mode.startswith("service:") else mode)
+                self._add_option(key, f"container:{draft.name_in_engine(mode[8:])}" if mode.startswith("service:") else mode)
         keys.take("container_name", f"it is a name on the network; the container is called {self._section['name']}")
         keys.take("links")
         for network in keys.each("networks"):
             network.take("aliases")
             network.take("ipv4_address", "its peers reach it at this address too; its own interface has another one")
         mode = keys.take("network_mode") or "bridge"
-        if mode.startswith("service:") and draft.engine_name(mode[8:]):
+        if mode.startswith("service:") and draft.name_in_engine(mode[8:]):
             self._section["netns"] = draft.rids[mode[8:]]
         elif mode in ("bridge", "default"):
             # The agents look for this very word.
             self._arguments += [(word, word) for word in ("--net", name_network(draft.network.path))]
-            self._join(draft.network)
+            self._join_network(draft.network)
             if draft.choices.agent == "3":
                 # With the agent's own ndots:2, each lookup of a neighbour would first ask the provider's resolver for three other names.
-                self._add("dns-option", "ndots:0")
+                self._add_option("dns-option", "ndots:0")
         else:
             self._section["netns"] = mode
 
-    def _join(self, network: Network) -> None:
+    def _join_network(self, network: Network) -> None:
         """Give the container its addresses. The project's resolver comes before the container's own ones."""
         table = network.table
         member = network.members[self._container.name]
@@ -179,21 +188,22 @@ class Resource:
             self._own_address = f"\n    --ip={{env.{NODE_PREFIX}}}.{member.number}"
         else:
             self._keys.take("mac_address")
-            self._add("ip", table.find_address(member, ""))
-            self._add("mac-address", table.find_mac(member))
-        self._add("dns", table.resolver)
+            self._add_option("ip", table.find_address(member, ""))
+            self._add_option("mac-address", table.find_mac(member))
+        self._add_option("dns", table.resolver)
         if HOSTS not in (*self._container.files, *(mount.target for mount in self._container.mounts)):
-            self._add(
-                "mount", _fields({"type": "bind", "source": locate_hosts(self._draft.group.path, self._section["name"]), "target": HOSTS})
+            self._add_option(
+                "mount",
+                _spell_mount({"type": "bind", "source": locate_hosts(self._draft.group.path, self._section["name"]), "target": HOSTS}),
             )
 
-    def _hosts(self) -> None:
+    def _carry_hosts(self) -> None:
         extra = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()]
-        private = any(self._secrets.is_filled_in(address) or self._secrets.within(name) for name, address in extra)
+        private = any(self._secrets.is_filled_in(address) or self._secrets.may_be_in(name) for name, address in extra)
         for name, address in extra:
-            self._add("add-host", f"{name}:{address}", "extra_hosts" if private else "", private)
+            self._add_option("add-host", f"{name}:{address}", "extra_hosts" if private else "", private)
 
-    def _ports(self) -> None:
+    def _carry_ports(self) -> None:
         moves = self._draft.group.moves
         for keys in self._keys.each("ports"):
             port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
@@ -203,17 +213,20 @@ class Resource:
                 keys.note("published", CHANGED, "every node forwards it over IPv4; the container sees no client's address")
                 continue
             if moves and is_balanced(port):
-                outer = self._listen(outer, "", keys)
+                outer = self._add_listener(outer, "", keys)
             elif moves and address in LOOPBACK and port["protocol"] == "tcp" and is_single(port):
-                address, outer = "", self._listen(outer, address, keys)
+                outer = self._add_listener(outer, address, keys)
+                address = ""
                 keys.note("host_ip", KEPT, "every node serves it on its loopback, so a proxy in front of it has to run on every node")
             elif moves and address in LOOPBACK:
                 keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
-            value = f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":")
+            if ":" in address:
+                address = f"[{address}]"
+            value = f"{address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":")
             if not any(word == f"--publish={value}" for word, _ in self._arguments):
-                self._add("publish", value)
+                self._add_option("publish", value)
 
-    def _listen(self, port: str, loopback: str, keys: Keys) -> int:
+    def _add_listener(self, port: str, loopback: str, keys: Keys) -> int:
         """Give every node a listener, and return the port to which it forwards."""
         env = self._draft.env
         label = f"osvc.l4.port{port}"
@@ -227,43 +240,45 @@ class Resource:
         keys.note("published", CHANGED, f"{how}; the container sees no client's address")
         return outer
 
-    def _variables(self) -> None:
+    def _carry_variables(self) -> None:
         container = self._container
         draft = self._draft
         secret = []
         self._keys.take("environment")
         for name, value in container.variables.items():
             key = f"environment.{name}"
-            public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.within(value))
+            public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.may_be_in(value))
             if OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
-                self._add("env", f"{name}={value}", "" if public else key, not public)
+                self._add_option("env", f"{name}={value}", "" if public else key, not public)
             else:
                 secret.append(f"{name}={draft.object_name}/{draft.keep('sec', f'{container.name}.{name}', value)}")
-        self._section.update({"secrets_environment": " ".join(secret)} if secret else {})
+        if secret:
+            self._section["secrets_environment"] = " ".join(secret)
 
-    def _mounts(self) -> None:
+    def _carry_mounts(self) -> None:
         container = self._container
         for kind in ("configs", "secrets"):
             for entry in self._keys.take(kind) or ():
-                file = container.files[target := locate_target(kind, entry)]
+                target = locate_target(kind, entry)
+                file = container.files[target]
                 self._mount_file("cfg" if kind == "configs" and self._is_public(entry["source"]) else "sec", target, file)
         for keys, mount in zip(self._keys.each("volumes"), container.mounts):
-            self._mount(keys, mount)
+            self._carry_mount(keys, mount)
         for entry in self._keys.take("volumes_from") or ():
             name, colon, mode = entry.partition(":")
-            self._add("volumes-from", mode if name == "container" else f"{self._draft.engine_name(name)}{colon}{mode}")
+            self._add_option("volumes-from", mode if name == "container" else f"{self._draft.name_in_engine(name)}{colon}{mode}")
 
     def _is_public(self, config: str) -> bool:
         """May a config stand in git? Only the Compose file is known to be there, and no pattern finds every secret in another file."""
         text = self._draft.project.document["configs"][config].get("content", "")
         # Agent 2.1 would evaluate a value of one line in a cfg object.
-        return "\n" in text and not (NAME.search(text) or self._secrets.within(text) or self._secrets.is_filled_in(text))
+        return "\n" in text and not (NAME.search(text) or self._secrets.may_be_in(text) or self._secrets.is_filled_in(text))
 
     def _mount_file(self, kind: str, target: str, file: File) -> None:
-        source = self._draft.file(kind, f"{self._container.name}.{target[1:]}", file)
-        self._add("mount", _fields({"type": "bind", "source": source, "target": target, "readonly": True}))
+        source = self._draft.add_file(kind, f"{self._container.name}.{target[1:]}", file)
+        self._add_option("mount", _spell_mount({"type": "bind", "source": source, "target": target, "readonly": True}))
 
-    def _mount(self, keys: Keys, mount: Mount) -> None:
+    def _carry_mount(self, keys: Keys, mount: Mount) -> None:
         group = self._draft.group
         if not keys.take("source") and mount.kind == "volume":
             keys.note("", CHANGED, f"the anonymous volume is called {mount.source}, and begins empty")
@@ -278,9 +293,11 @@ class Resource:
         fields = {"type": mount.kind, "source": mount.source, "target": mount.target, "readonly": not mount.writable, **mount.options}
         for key in ("bind.propagation", "volume.nocopy", "volume.subpath", "tmpfs.size"):
             fields[key.replace(".", "-")] = keys.take(key)
-        fields["tmpfs-mode"] = (mode := keys.take("tmpfs.mode")) and f"{mode:o}"
+        if mode := keys.take("tmpfs.mode"):
+            fields["tmpfs-mode"] = f"{mode:o}"
         if root and group.way:
-            fields["source"] = path = group.locate_copy(mount.source)
+            path = group.locate_copy(mount.source)
+            fields["source"] = path
             edits = "import again after a change" if root in self._draft.project.files else "a later edit of it is not copied"
             keys.note("source", CHANGED, f"it is replicated, as {path}; the original stays; {edits}")
             if mount.kind == "volume":
@@ -288,17 +305,18 @@ class Resource:
                 device = {"volume-opt=type": "none", "volume-opt=o": "bind", "volume-opt=device": path}
                 fields.update({"source": f"osvc-ha.{short_name(group.path)}.{group.folders[root]}", **device})
         elif mount.source in group.carried:
-            fields["source"] = path = f"{locate_carried(group.path)}/{group.carried[mount.source]}"
+            path = f"{locate_carried(group.path)}/{group.carried[mount.source]}"
+            fields["source"] = path
             keys.note("source", CHANGED, f"each node has a copy, as {path}; repeat --deploy after a change of the original")
         elif mount.writable and mount.is_data and group.everywhere:
             keys.note("source", CHANGED, "each node has its own")
         elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
             keys.note("source", KEPT, "each node needs it, and each edit of it; the audit names those that lack it")
-        return self._add(
-            "mount", _fields(fields), "volumes" if mount.options else "", any(map(self._secrets.is_filled_in, mount.options.values()))
+        return self._add_option(
+            "mount", _spell_mount(fields), "volumes" if mount.options else "", any(map(self._secrets.is_filled_in, mount.options.values()))
         )
 
-    def _labels(self) -> None:
+    def _carry_labels(self) -> None:
         before = self._keys.take("labels")
         for name, value in self._container.labels.items():
             if name == "traefik.docker.network":
@@ -307,53 +325,55 @@ class Resource:
             if name not in before:
                 self._keys.note(f"labels.{name}", CHANGED, "it is copied from another container, or from Traefik's settings")
             secret = bool(re.search(r"(?i)(auth\.users|authorization)\Z", name)) or self._secrets.is_filled_in(value)
-            self._add("label", f"{name}={value}", f"labels.{name}", secret)
+            self._add_option("label", f"{name}={value}", f"labels.{name}", secret)
 
-    def _plain(self) -> None:
+    def _carry_plain_keys(self) -> None:
         keys = self._keys
         for key, _, option in (word.partition(":") for word in OPTIONS.split()):
             value = keys.take(key)
             flag = option or key.replace("_", "-")
             if isinstance(value, dict):
                 for name, each in value.items():
-                    self._add(flag, f"{name}={each}", key, self._secrets.is_filled_in(each))
+                    self._add_option(flag, f"{name}={each}", key, self._secrets.is_filled_in(each))
             elif value is not None:
                 for each in value if isinstance(value, list) else [value]:
-                    self._add(flag, each)
+                    self._add_option(flag, each)
         for key, _, keyword in (word.partition(":") for word in KEYWORDS.split()):
-            self._section.update({keyword or key: _text(value)} if (value := keys.take(key)) else {})
+            if value := keys.take(key):
+                self._section[keyword or key] = _spell_value(value)
         for name, limit in (keys.take("ulimits") or {}).items():
-            self._add("ulimit", f"{name}={limit.get('soft', 0)}:{limit.get('hard', 0)}" if isinstance(limit, dict) else f"{name}={limit}")
+            self._add_option(
+                "ulimit", f"{name}={limit.get('soft', 0)}:{limit.get('hard', 0)}" if isinstance(limit, dict) else f"{name}={limit}"
+            )
         if devices := keys.take("devices"):
             self._section["devices"] = joined(":".join(device.values()) if isinstance(device, dict) else device for device in devices)
         if [key for key in ("gpus", "deploy.resources.reservations.devices") if keys.take(key, "the container gets all GPUs")]:
-            self._add("gpus", "all")
+            self._add_option("gpus", "all")
         keys.take("image")
         keys.take("profiles")
         keys.take("build", f"`docker compose build` makes {self._container.image}, and --deploy copies that image to the other nodes")
         keys.take("pull_policy", "--deploy gives each node the image of this one, so a failover needs no registry")
 
-    def _lifecycle(self) -> None:
+    def _carry_lifecycle(self) -> None:
         keys = self._keys
         section = self._section
         for key in ("scale", "deploy.replicas", "deploy.mode"):
             keys.take(key, "one container runs on every node" if self._draft.group.everywhere else "one container runs, and fails over")
         if keys.take("deploy.update_config.order", "with a writable folder, the old container always stops first") == STOP_FIRST:
             self._draft.env[UPDATE] = STOP_FIRST
-        grace = math.ceil(
-            sum(float(n) * UNITS[unit] for n, unit in re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s"))
-        )
-        self._add("stop-timeout", grace)
+        parts = re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s")
+        grace = math.ceil(sum(float(number) * UNITS[unit] for number, unit in parts))
+        self._add_option("stop-timeout", grace)
         # Agent 3 passes this on, and agent 2.1 kills after it.
         section["stop_timeout"] = f"{grace + 20}s"
         self._set_restarts()
         effect = "" if self._container.may_end else ", and an unhealthy container is restarted"
         kind, *words = keys.take("healthcheck.test", f"the image's /bin/sh runs it{effect}") or [""]
         if kind == "NONE":
-            self._add("no-healthcheck", True)
+            self._add_option("no-healthcheck", True)
         elif kind:
             line = shlex.join(words) if kind == "CMD" else " ".join(words)
-            self._add("health-cmd", line, "healthcheck.test", any(map(self._secrets.is_filled_in, words)))
+            self._add_option("health-cmd", line, "healthcheck.test", any(map(self._secrets.is_filled_in, words)))
 
     def _set_restarts(self) -> None:
         container = self._container
@@ -379,19 +399,19 @@ class Resource:
         elif container.fields.get("restart") == policy == "no":
             self._keys.note("restart", KEPT)
 
-    def _command(self) -> List[str]:
+    def _take_command(self) -> List[str]:
         entrypoint = self._keys.take("entrypoint")
         command = self._keys.take("command") or []
         if entrypoint is not None:
             program = "".join(entrypoint[:1])
-            self._add("entrypoint", program, "entrypoint", self._secrets.is_filled_in(program))
+            self._add_option("entrypoint", program, "entrypoint", self._secrets.is_filled_in(program))
         words = [*(entrypoint or ())[1:], *command]
         self._refuse_unwritable("command", words)
-        if self._secrets.hidden(words) != words:
+        if self._secrets.hide_words(words) != words:
             self._keys.note("command", CHANGED, IN_CONFIG)
         return words
 
-    def _order(self) -> None:
+    def _order_start(self) -> None:
         draft = self._draft
         waits = []
         stores = {store.container.name for store in draft.group.stores}
@@ -400,7 +420,7 @@ class Resource:
             condition = keys.take("condition")
             path = draft.network.paths.get(name)
             if condition == "service_healthy" and name in draft.rids:
-                waits.append(f"--healthy={draft.engine_name(name)}")
+                waits.append(f"--healthy={draft.name_in_engine(name)}")
             elif path not in (None, draft.group.path) and name in self._container.calls - stores:
                 waits.append(f"--after={path}:{draft.choices.namespace}.{name}:{condition.split('_')[1]}")
                 keys.note("condition", CHANGED, "it is waited for on any node; one that stays away for ready_timeout holds up nothing")
@@ -420,13 +440,13 @@ class Resource:
             self._section["blocking_pre_provision"] = f"{self._section['blocking_pre_start']} --provision"
 
 
-def _text(value: object) -> str:
+def _spell_value(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _fields(fields: Mapping[str, Any]) -> str:
+def _spell_mount(fields: Mapping[str, Any]) -> str:
     """Return the value of --mount, which is one line of CSV."""
-    pairs = (f"{key}={_text(value)}" for key, value in fields.items() if value)
+    pairs = (f"{key}={_spell_value(value)}" for key, value in fields.items() if value)
     return ",".join('"{}"'.format(pair.replace('"', '""')) if re.search('[,"\n]', pair) else pair for pair in pairs)
 
 

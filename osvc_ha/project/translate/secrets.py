@@ -24,23 +24,24 @@ SHORTEST = 4
 SHORTEST_OF_OTHERS = 9
 
 
-def secrets_among(variables: Mapping[str, str]) -> Iterator[str]:
+def find_secrets(variables: Mapping[str, str]) -> Iterator[str]:
     """Yield the secrets in variables."""
     for name, value in variables.items():
-        whole = NAME.search(name) and not value.startswith("/") and value.lower() not in ("true", "false")
-        yield from (secret for secret in ((value,) if whole else embedded(value)) if len(secret) >= SHORTEST)
+        is_whole = NAME.search(name) and not value.startswith("/") and value.lower() not in ("true", "false")
+        found = (value,) if is_whole else embedded(value)
+        yield from (secret for secret in found if len(secret) >= SHORTEST)
 
 
 def list_secrets(project: Project) -> Set[str]:
     """Return the secrets that any container of a project may have."""
-    found = {*secrets_among(project.variables), *(value for value in project.private if RANDOM.search(value) or UUID.search(value))}
+    found = {*find_secrets(project.variables), *(value for value in project.private if RANDOM.search(value) or UUID.search(value))}
     for source in project.document.get("secrets", {}).values():
         file = project.files.get(source.get("file"))
         text = file.text if file else project.variables.get(source.get("environment"), "")
         found.update(secret for secret in (text.strip(), *in_key_file(text)) if len(secret) >= SHORTEST)
     for fields in project.document["services"].values():
         variables = {name: value for name, value in (fields.get("environment") or {}).items() if value}
-        found.update(secret for secret in secrets_among(variables) if len(secret) >= SHORTEST_OF_OTHERS)
+        found.update(secret for secret in find_secrets(variables) if len(secret) >= SHORTEST_OF_OTHERS)
     return found
 
 
@@ -65,11 +66,11 @@ class Secrets:
             return any(value in text for value in self._project.private if len(value) >= SHORTEST)
         return text not in self._project.literals
 
-    def within(self, text: str) -> bool:
+    def may_be_in(self, text: str) -> bool:
         """May a text have a secret in it?"""
         return bool(any(embedded(text)) or RANDOM.search(text) or OPTION.search(text) or any(secret in text for secret in self._known))
 
-    def hidden(self, words: Sequence[str]) -> List[str]:
+    def hide_words(self, words: Sequence[str]) -> List[str]:
         """Return a command without the words that may have a secret, or that follow an option for one."""
         announced = (re.fullmatch(r"-[\w.-]+", before) and (NAME.search(before) or before in ("-a", "-p", "-u")) for before in ("", *words))
-        return [HIDDEN if secret or self.within(word) or self.is_filled_in(word) else word for word, secret in zip(words, announced)]
+        return [HIDDEN if secret or self.may_be_in(word) or self.is_filled_in(word) else word for word, secret in zip(words, announced)]

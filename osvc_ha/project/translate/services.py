@@ -23,15 +23,15 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import SYSTEM, Container, is_within
 from .earlier_imports import STEPS
-from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
+from .groups import NETWORK, Group, choose_containers, find_connected, form_groups
 from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
 from .own_image import AdoptedStore, choose_adopted
-from .placement import find_databases, note_unseen_folders, place
+from .placement import find_databases, note_unseen_folders, place_group
 from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
-from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
+from .secrets import Secrets, find_secrets, hide_secrets, list_secrets
 from .ties import sort_out
 
 SCHEDULE = "status_schedule"
@@ -81,12 +81,18 @@ class Import(NamedTuple):
         if self.proxy:
             yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
         for group in self.groups:
-            fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
-            fate = "runs on every node" if group.everywhere else fate
-            if not group.pinned and (staying := ", ".join(other.name for other in group.list_needed() if other.pinned)):
+            if group.everywhere:
+                fate = "runs on every node"
+            elif group.pinned:
+                fate = f"stays on {self.choices.home}, because {group.pinned}"
+            else:
+                fate = "fails over"
+            staying = ", ".join(other.name for other in group.list_needed() if other.pinned)
+            if staying and not group.pinned:
                 fate = f"{'moves' if group.moves else fate}, but does not work without {staying} on {self.choices.home}"
             files = f", with its files by {group.way}" if group.way else ""
-            files += f", because {group.chosen}" if group.way and group.chosen else ""
+            if group.way and group.chosen:
+                files += f", because {group.chosen}"
             yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
 
     def files(self) -> Dict[str, str]:
@@ -99,8 +105,10 @@ class Import(NamedTuple):
             found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
             for path, values in service.objects.items():
                 name = path.partition("/")[2]
-                listed = "".join(f"{key}\n" for key in values)
-                found.update({f"{name}.keys": listed} if "/sec/" in path else {f"{name}/{key}": text for key, text in values.items()})
+                if "/sec/" in path:
+                    found[f"{name}.keys"] = "".join(f"{key}\n" for key in values)
+                else:
+                    found.update({f"{name}/{key}": text for key, text in values.items()})
         return found
 
 
@@ -115,10 +123,10 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     proxy = _take_proxy(containers, project, choices, cluster, templates, report)
     ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
     holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
-    groups, replaced = groups_of(containers, project, choices, report, holders)
+    groups, replaced = form_groups(containers, project, choices, report, holders)
     kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and not proxy), "")
     for group in groups:
-        place(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
+        place_group(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
     outside = (proxy.container, proxy.path) if proxy else None
     network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
@@ -130,8 +138,10 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
 
     @cache
     def node_port(port: int) -> int:
-        free = (number for step in NODE_PORTS if (number := NODE_PORTS[(port + step) % len(NODE_PORTS)]) not in used)
-        used.add(number := int(earlier.get(f"osvc.l4.port{port}.target_port") or next(free)))
+        candidates = (NODE_PORTS[(port + step) % len(NODE_PORTS)] for step in NODE_PORTS)
+        free = (candidate for candidate in candidates if candidate not in used)
+        number = int(earlier.get(f"osvc.l4.port{port}.target_port") or next(free))
+        used.add(number)
         return number
 
     services = []
@@ -144,7 +154,9 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     for group in groups:
         draft = Draft(project, choices, group, node_port, network, _join_network(group, network))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
-        nodes = choices.home if group.pinned else folder["env"]["nodes"] if folder else ALL_NODES
+        nodes = folder["env"]["nodes"] if folder else ALL_NODES
+        if group.pinned:
+            nodes = choices.home
         if group.everywhere:
             nodes = " ".join(node for node in network.table.nodes if node in cluster.nodes)
         elif nodes == ALL_NODES:
@@ -152,7 +164,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
             nodes = spreader.choose_nodes(group.path, any(map(_needs_home, family)), [other.path for other in family])
         folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
         app = _adapt_template(templates["app"], nodes, existing.get(group.path))
-        services.append(_service(draft, folder, _run_everywhere(app) if group.everywhere else app, known, report))
+        services.append(_write_service(draft, folder, _run_everywhere(app) if group.everywhere else app, known, report))
     stores = {f"{choices.namespace}/svc/{store.name}": store for store in replaced}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
     choices = choices._replace(services=names, networks=SPAN, proxy=proxy.container.name if proxy else "")
@@ -172,15 +184,21 @@ def _find_families(groups: Sequence[Group]) -> Dict[str, List[Group]]:
 
 
 def _add_needs_of_proxy(groups: Sequence[Group], proxy: Container) -> None:
-    """No route works without what Traefik needs, such as the login service of a middleware. Only one that stays can be lost for long."""
+    """Let each routed group need the pinned groups that Traefik needs.
+
+    No route works without what Traefik needs, such as the login service of a middleware. Only one that stays can be lost for long.
+    """
     staying = [group for group in groups if group.pinned and any(container.name in proxy.needs for container in group.containers)]
-    for group in (group for group in groups if any(container.is_routed for container in group.containers)):
-        group.needs += [other for other in staying if other is not group]
+    for group in groups:
+        if any(container.is_routed for container in group.containers):
+            group.needs += [other for other in staying if other is not group]
 
 
 def _join_network(group: Group, network: Network) -> Dict[str, str]:
     needs = sorted({*(other.name for other in group.needs), *(store.name for store in group.stores)})
-    labels = {JOINS: NETWORK, **({NEEDS: " ".join(needs)} if needs else {})}
+    labels = {JOINS: NETWORK}
+    if needs:
+        labels[NEEDS] = " ".join(needs)
     if group.everywhere and any(container.name in network.members for container in group.containers):
         prefixes = {f"{NODE_PREFIX}@{node}": network.table.find_prefix(node) for node in network.table.nodes}
         labels.update({NODE_PREFIX: next(iter(prefixes.values())), **prefixes})
@@ -193,7 +211,10 @@ def _run_everywhere(app: Sections) -> Sections:
 
 
 def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
-    """A service that an import has finished keeps its own values where the template has got new defaults."""
+    """Return the template for these nodes.
+
+    A service that an import has finished keeps its own values where the template has got new defaults.
+    """
     default = dict(app["DEFAULT"])
     env = {**app["env"], "nodes": nodes}
     if existing and DIGEST in existing.env:
@@ -219,7 +240,8 @@ def _take_proxy(
 ) -> Optional[Proxy]:
     """Take the project's Traefik out of the containers. One that an earlier import has kept stays, until --proxy names it."""
     found = [name for name, container in containers.items() if container.product == "traefik" and name not in choices.keep]
-    if not (name := choices.proxy or next(iter(found), "")) or name not in containers or name in choices.keep:
+    name = choices.proxy or next(iter(found), None)
+    if name is None or name not in containers or name in choices.keep:
         return None
     try:
         others = [container for container in containers.values() if container.name != name]
@@ -262,13 +284,14 @@ def _account_for_network(keys: Keys) -> None:
     keys.take("ipam", "the project gets a subnet of its own; change each setting that names this one")
     if keys.take("external"):
         keys.note("external", REFUSED, "the project's containers reach each other there, and no container of another project")
-    if (driver := keys.take("driver")) not in (None, "bridge", "overlay"):
+    driver = keys.take("driver")
+    if driver not in (None, "bridge", "overlay"):
         keys.note("driver", REFUSED, f"it becomes a bridge that spans the nodes, and no {driver}")
     keys.refuse_rest("the project's networks share one bridge, with IPv4 alone")
 
 
 def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
-    """Traefik knows a middleware only on the node of the container that defines it."""
+    """Copy each middleware to the containers that use it. Traefik knows a middleware only on the node of the container that defines it."""
     containers = [container for group in groups for container in group.containers]
     defined = dict[str, Dict[str, str]]()
     for label, value in (pair for container in (*proxies, *containers) for pair in container.labels.items()):
@@ -278,48 +301,53 @@ def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) ->
         unread = list(container.labels.items())
         while unread:
             label, value = unread.pop()
-            for name in value.split(",") if label.endswith(".middlewares") else ():
-                missing = [
-                    pair for pair in defined.get(name.strip().removesuffix("@docker"), {}).items() if pair[0] not in container.labels
-                ]
+            if not label.endswith(".middlewares"):
+                continue
+            for name in value.split(","):
+                definition = defined.get(name.strip().removesuffix("@docker"), {})
+                missing = [(key, text) for key, text in definition.items() if key not in container.labels]
                 container.labels.update(missing)
                 unread += missing
 
 
-def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
+def _write_service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
     group = draft.group
     whole = {}
     public = dict[str, Mapping[str, str]]()
     neighbours = (*group.containers, *(store.container for store in group.stores))
-    known = {*known, *(secret for container in neighbours for secret in secrets_among(container.variables))}
+    known = {*known, *(secret for container in neighbours for secret in find_secrets(container.variables))}
     known.update(store.password for store in group.stores if store.password)
     for container in group.containers:
         rid = draft.rids[container.name]
         keys = Keys(container.fields, f"services.{container.name}.", report)
-        text = "\n".join((*_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
+        text = "\n".join((*_list_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
         own = [secret for secret in known if secret in text]
-        whole[rid], section = Resource(container, keys, Secrets(own, draft.project), draft).sections()
+        whole[rid], section = Resource(container, keys, Secrets(own, draft.project), draft).write_sections()
         public.update(hide_secrets({rid: section}, own, draft.project))
     ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
-    needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
+    needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_list_strings(ours))))
     env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
-    env.update({FOLDERS: " ".join(group.folders.values())} if group.way and not group.pinned else {})
+    if group.way and not group.pinned:
+        env[FOLDERS] = " ".join(group.folders.values())
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
-    config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
+    config = merged({"DEFAULT": {}, **whole, **ours, "env": env}, folder)
+    shown = merged({"DEFAULT": {}, **public, **ours, "env": env}, folder)
     files = draft.project.files
-    if originals := [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]:
+    originals = [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]
+    if originals:
         config = {**config, "env": {**config["env"], ORIGINALS: " ".join(originals)}}
     marked = {**folder, "env": {**folder["env"], PROJECT: draft.project.name}} if folder else {}
     # It is no part of the digest, because a change of it needs no restart.
-    label = {STOP_WITHOUT_AGENT: value} if (value := app["env"][STOP_WITHOUT_AGENT]) else {}
+    stops = app["env"][STOP_WITHOUT_AGENT]
+    label = {STOP_WITHOUT_AGENT: stops} if stops else {}
     config = {**config, "env": {**config["env"], **label, DIGEST: digest(repr((config, objects)), 16)}}
     return Service(group, config, {**shown, "env": {**shown["env"], **label}}, marked, objects)
 
 
-def _strings(value: object) -> Iterator[str]:
+def _list_strings(value: object) -> Iterator[str]:
     if isinstance(value, (dict, list)):
         for member in value.values() if isinstance(value, dict) else value:
-            yield from _strings(member)
+            yield from _list_strings(member)
     else:
         yield str(value)
 
@@ -334,20 +362,24 @@ def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, 
 
 def _refuse_network(network: Network, cluster: Cluster) -> None:
     ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
-    for port in (port for port in sorted(ports) if PORT <= port <= PORT + MOST_NODES):
-        raise UnsafePlan(f"the tunnels between the nodes have the UDP port {port}; publish another port")
+    for port in sorted(ports):
+        if PORT <= port <= PORT + MOST_NODES:
+            raise UnsafePlan(f"the tunnels between the nodes have the UDP port {port}; publish another port")
     for path, table in list_tables(cluster).items():
         running = [other for other, service in cluster.objects.items() if find_network(service) == path and service.placed()]
         if path == network.path and table.subnet != network.table.subnet and running:
             raise UnsafePlan(f"{path} has the subnet {table.subnet}, and containers use it; stop {', '.join(running)} first")
-        for port in (outer for member in table.members.values() for outer, _ in member.udp if outer in ports and path != network.path):
-            raise UnsafePlan(f"{path} forwards the UDP port {port} on every node already; publish another port")
+        taken = [outer for member in table.members.values() for outer, _ in member.udp if outer in ports]
+        if taken and path != network.path:
+            raise UnsafePlan(f"{path} forwards the UDP port {taken[0]} on every node already; publish another port")
 
 
 def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[Tuple[str, str]]:
     """Yield each container that has written to a replicated folder, and no longer counts as one of its users; with the mount's target."""
     apart = {one.name: one for group in groups for one in group.containers if one.apart}
-    for keys in service.config.values() if way_of(service.config) else ():
+    if not way_of(service.config):
+        return
+    for keys in service.config.values():
         if container := apart.get(keys.get("name", "").partition(".")[2]):
             had = mounts_in(options_in(arguments(keys.get("run_args", ""))))
             replicated = {
@@ -363,12 +395,15 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
         raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
     earlier = deployed(result.project, result.choices, cluster)
     groups = result.groups
-    for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
-        raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
+    for path in result.configs:
+        if path in cluster.objects and path not in earlier:
+            raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
     _refuse_network(result.network, cluster)
-    for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
-        for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
-            raise UnsafePlan(found.loss)
+    new_groups = [group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env]
+    for group in new_groups:
+        for found in find_databases(group, result.project):
+            if found.database.product == SQLITE_WAL:
+                raise UnsafePlan(found.loss)
     for path, store in result.stores.items():
         if path in earlier:
             raise UnsafePlan(f"{path} runs as a container, and has its current data; add --keep {store.container.name}")
@@ -386,14 +421,21 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
                 raise UnsafePlan(
                     f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
                 )
-        for container, target in _find_returns_to_originals(service, groups):
+        returning = next(_find_returns_to_originals(service, groups), None)
+        if returning is not None:
+            container, target = returning
             raise UnsafePlan(f"{container} has its current {target} in {path}, and would get the older original; {remedy}")
         # An import with local networks has kept more stores as containers, and nobody has asked for their move.
         names = {*_list_containers(service)} if way_of(service.config) or not find_network(service) else set()
-        for name in sorted(names & {store.container.name for store in result.stores.values()}):
-            raise UnsafePlan(f"the current data of {name} is in {path}, and would be left behind; add --keep {name}")
-        for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):
-            raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
-    for group in (group for group in groups if group.folders and not group.way and group.path in earlier):
-        if len(scope := earlier[group.path].scope) == 1 and scope[0] != result.choices.home:
+        moving = sorted(names & {store.container.name for store in result.stores.values()})
+        if moving:
+            raise UnsafePlan(f"the current data of {moving[0]} is in {path}, and would be left behind; add --keep {moving[0]}")
+        for binding in bindings.bindings_of(service)[0]:
+            if binding.name in containers:
+                raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
+    for group in groups:
+        if not group.folders or group.way or group.path not in earlier:
+            continue
+        scope = earlier[group.path].scope
+        if len(scope) == 1 and scope[0] != result.choices.home:
             raise UnsafePlan(f"{group.path} has its folders on {scope[0]}; add --home {scope[0]}")

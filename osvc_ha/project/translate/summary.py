@@ -36,7 +36,12 @@ def count_fates(result: Import) -> Dict[str, int]:
     """Return how many containers move, are replicated stores, run on every node, and stay."""
     counts = {MOVE: 0, STORES: len(result.stores), EVERYWHERE: int(bool(result.proxy)), STAY: 0}
     for group in result.groups:
-        counts[MOVE if group.moves else STAY if group.pinned else EVERYWHERE] += len(group.containers)
+        if group.moves:
+            counts[MOVE] += len(group.containers)
+        elif group.pinned:
+            counts[STAY] += len(group.containers)
+        else:
+            counts[EVERYWHERE] += len(group.containers)
     return counts
 
 
@@ -47,8 +52,11 @@ def summarise(result: Import, convert: Callable[[Choices], Import], where: str) 
     verdicts = Counter(entry.verdict for entry in result.report)
     is_large = len(places) > MOST_SERVICES
     remarks = [entry for entry in result.report if entry.how and entry.verdict != CHANGED]
-    yield from _condense_remarks(remarks) if is_large else (f"{entry.verdict} {entry.key}: {entry.how}" for entry in remarks)
-    yield from () if is_large else places
+    if is_large:
+        yield from _condense_remarks(remarks)
+    else:
+        yield from (f"{entry.verdict} {entry.key}: {entry.how}" for entry in remarks)
+        yield from places
     yield f"keys: {', '.join(f'{verdicts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"
     counts = count_fates(result)
     fates = f"{counts[MOVE]} moving, {counts[STORES]} replicated, {counts[EVERYWHERE]} on every node"
@@ -61,18 +69,19 @@ def summarise(result: Import, convert: Callable[[Choices], Import], where: str) 
 
 
 def _condense_remarks(remarks: Sequence[Entry]) -> Iterator[str]:
-    """Those about data come first, and then those about a whole container or network."""
+    """Yield a few lines for all remarks. Those about data come first, and then those about a whole container or network."""
     alike: Dict[str, List[Entry]] = {}
     for entry in sorted(remarks, key=lambda entry: (not entry.key.endswith(".data"), "profile" in entry.how, entry.key.count("."))):
         alike.setdefault(entry.how, []).append(entry)
     for how, (first, *others) in list(alike.items())[:MOST_KEYS]:
-        yield f"{first.verdict} {first.key}{f' and {len(others)} more' * bool(others)}: {how}"
+        more = f" and {len(others)} more" if others else ""
+        yield f"{first.verdict} {first.key}{more}: {how}"
     if len(alike) > MOST_KEYS:
         yield f"the report has {len(alike) - MOST_KEYS} more remarks"
 
 
 def _explain_staying(result: Import, proposal: Proposal) -> Iterator[str]:
-    """Containers with the same reason share a line."""
+    """Say why containers stay. Containers with the same reason share a line."""
     best = proposal.result
     if proposal.freed:
         yield f"  {name_some(proposal.freed)}: the options of the last line free them"
@@ -128,4 +137,5 @@ def _advise_options(result: Import, proposal: Proposal) -> str:
     options = " ".join(f"--{option} {value}" for option, values in proposal.options.items() for value in values)
     paths = [group.path for group in result.groups if any(container.name in proposal.freed for container in group.containers)]
     named = ", ".join(paths) if len(paths) <= MOST_NAMED else f"{len(paths)} services"
-    return f"to let {named} move{' or run on every node' * ('everywhere' in proposal.options)}, run `osvc-ha import compose {options}`"
+    gain = "move or run on every node" if "everywhere" in proposal.options else "move"
+    return f"to let {named} {gain}, run `osvc-ha import compose {options}`"

@@ -11,7 +11,8 @@ from osvc_ha.admin.operations.folders import AUTO
 from .containers import MACHINE, SYSTEM, TIME, Container, Mount, is_within
 from .project import Choices, Project
 
-EVERYWHERE, LOOPBACK = ("", "0.0.0.0", "::"), ("127.0.0.1", "::1")  # noqa: S104
+EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104
+LOOPBACK = ("127.0.0.1", "::1")
 SOCKET = re.compile(r".*/(docker|podman)\.sock\Z")
 # Programs that serve the node on which they run.
 AGENT_IMAGE = re.compile(
@@ -63,30 +64,37 @@ def _find_ties(container: Container, project: Project) -> Iterator[Tie]:
     # Without labels it finds the containers by name, as any other proxy does.
     if container.product == "traefik" and any(label.startswith("traefik.") for label in labels):
         yield Tie("sees only one node", "the report says why it does not run on every node")
-    for mount in (mount for mount in container.mounts if mount.is_of_machine):
-        yield Tie(f"mounts {mount.source}", (OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else ""))
+    for mount in container.mounts:
+        if mount.is_of_machine:
+            remedy = OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else ""
+            yield Tie(f"mounts {mount.source}", remedy)
     if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         yield Tie("uses a device")
     if fields.get("network_mode") == "host":
         yield Tie("uses the node's network")
-    if any(
-        str(mode).startswith("container:") for mode in (*map(fields.get, ("network_mode", "pid", "ipc")), *fields.get("volumes_from", ()))
-    ):
+    modes = (*map(fields.get, ("network_mode", "pid", "ipc")), *fields.get("volumes_from", ()))
+    if any(str(mode).startswith("container:") for mode in modes):
         yield Tie("needs a container outside of the project")
-    for port in (port for port in fields.get("ports", ()) if port.get("host_ip") not in LOOPBACK and port.get("published")):
+    for port in fields.get("ports", ()):
+        if port.get("host_ip") in LOOPBACK or not port.get("published"):
+            continue
         published = f"publishes {port['published']}/{port['protocol']}"
         if not (is_balanced(port) or is_forwarded(port)):
             yield Tie(f"{published} as a range or on one address", "publish a single port on all addresses")
-    for mount in (mount for mount in container.mounts if mount.writable and mount.source in container.apart):
-        yield Tie(f"mounts {mount.source}, where other containers write", "mount only its own folders")
+    for mount in container.mounts:
+        if mount.writable and mount.source in container.apart:
+            yield Tie(f"mounts {mount.source}, where other containers write", "mount only its own folders")
 
 
 def sort_out(containers: Mapping[str, Container], project: Project, choices: Choices) -> None:
     """Mark the containers that run on every node, and the mounts that join no containers."""
-    everywhere = {*choices.everywhere, *(_propose_everywhere(containers, project, choices) if AUTO in choices.everywhere else ())}
+    everywhere = set(choices.everywhere)
+    if AUTO in choices.everywhere:
+        everywhere |= _propose_everywhere(containers, project, choices)
     joined = {name for names in choices.together for name in names.split(",")}
     for name, container in containers.items():
-        container.everywhere, container.apart = name in everywhere, set()
+        container.everywhere = name in everywhere
+        container.apart = set()
         others = {mount.source for other in containers.values() if other is not container for mount in _list_written(other)}
         only_looks = bool(list_ties(container, project, choices))
         for mount in (mount for mount in container.mounts if mount.is_data):
@@ -101,7 +109,10 @@ def _list_written(container: Container) -> List[Mount]:
 
 
 def _is_parent(mount: Mount, written: Collection[str], project: Project) -> bool:
-    """An editor or a backup has the project's directory, or most of the others' folders. Programs that share a tree have less."""
+    """Does a mount enclose the others' folders?
+
+    An editor or a backup has the project's directory, or most of the others' folders. Programs that share a tree have less.
+    """
     inside = [source for source in written if source != mount.source and is_within(source, mount.source)]
     return bool(inside) and (is_within(project.directory, mount.source) or len(inside) > max(1, len(written) / 2))
 
