@@ -2,6 +2,9 @@
 
 import pytest
 
+from osvc_ha import PROGRAM
+from osvc_ha.admin.install.migrating import DONE_FILE
+from osvc_ha.agents.config_files import config_file
 from tests.support.clusters.agent_lab import OSVC_HA
 from tests.support.clusters.ha_lab import REDIS, TEMPLATES
 
@@ -25,6 +28,29 @@ def test_values_of_a_running_service_take_effect(serving):
     serving.shell("n2", f"om {REDIS} {local} restart --rid app#2follow")
     healthy = f'osvc_ha_members_healthy{{path="{REDIS}",system="redis"}} 3'
     serving.wait("metrics", lambda: healthy in serving.shell("n2", "cat /run/exporter/*.prom; true"))
+
+
+def test_an_install_rewrites_the_backup_task_of_d596bbc(serving):
+    """The install on one node is enough for all. No server restarts, and the task takes a backup with the service's values."""
+    command, option = SET[serving.agent.version]
+    options = '--to {env.backup_dir} --keep {env.backup_keep} "--command={env.backup_command}"'
+    former = f"{PROGRAM} redis backup --service {{namespace}}/{{kind}}/{{name}} {options}"
+    values = f"task#backup.command={former}", "env.backup_dir=/run/migrated", "env.backup_command=cp -t /run/copied"
+
+    def await_line(line):
+        for node in serving.names:
+            serving.wait(f"{line} on {node}", lambda node=node: line in serving.file(node, str(config_file(REDIS))).read_text())
+
+    serving.shell("n1", f"om {REDIS} {command} " + " ".join(f"{option} '{one}'" for one in values))
+    await_line(former)
+    servers = [serving.shell(node, "pidof redis-server redis-sentinel") for node in serving.names]
+    serving.file("n2", str(DONE_FILE)).unlink()
+    serving.install("n2")
+    await_line(f"{PROGRAM} backup {{namespace}}/{{kind}}/{{name}} --here {options}")
+    for node in serving.names:
+        serving.shell(node, f"mkdir /run/copied; om {REDIS} {INSTANCE[serving.agent.version]} run --rid task#backup")
+    assert sum(".rdb" in serving.shell(node, "ls /run/copied") for node in serving.names) == 1
+    assert [serving.shell(node, "pidof redis-server redis-sentinel") for node in serving.names] == servers
 
 
 def test_a_generated_password_stays_rotated_after_a_restart(serving):
