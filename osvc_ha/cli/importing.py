@@ -14,7 +14,7 @@ from typing import Any, Dict, List, Optional, Tuple
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.admin.doctor.checks.cluster import takeover
+from osvc_ha.admin.doctor.checks.cluster import check_takeover
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.admin.doctor.gather import gather
 from osvc_ha.admin.doctor.planned import examine_planned, template_of
@@ -368,7 +368,7 @@ def _shorten_timers(host: Host) -> List[str]:
     except HaError as error:
         rows = [{"node": "the agents", "error": str(error)}]
     failures = [f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"]]
-    return failures or _explain_kept_timers(takeover(readings[-1]))
+    return failures or _explain_kept_timers(check_takeover(readings[-1]))
 
 
 def _cut_over(

@@ -106,17 +106,17 @@ def _group_row(name: str, view: View) -> dict[str, Any]:
 
 def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
     """Return this node's open data services, failed backups and expiring certificates, and unused values in [env]."""
-    from osvc_ha.admin.doctor.backups import verdicts
+    from osvc_ha.admin.doctor.backups import judge_backups
     from osvc_ha.admin.doctor.certificates import gather_certificates
-    from osvc_ha.admin.doctor.exposed import SYSTEMS, open_to_strangers
+    from osvc_ha.admin.doctor.exposed import SYSTEMS, find_open_servers
     from osvc_ha.admin.doctor.unused import unused_values
     from osvc_ha.admin.doctor.used import used_here
     from osvc_ha.planner.expiry import warn_of_expiry
 
     services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services
-    backups = (f"{verdict.path}: {line}" for verdict in verdicts(cluster, services, host) for line in verdict.warnings())
+    backups = (f"{verdict.path}: {line}" for verdict in judge_backups(cluster, services, host) for line in verdict.warnings())
     expiring = warn_of_expiry(gather_certificates(cluster, services, host), host.now())
-    return [*open_to_strangers(cluster, services, host), *backups, *expiring, *unused_values(cluster)]
+    return [*find_open_servers(cluster, services, host), *backups, *expiring, *unused_values(cluster)]
 
 
 def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[dict[str, Any]]:

@@ -17,49 +17,49 @@ from osvc_ha.plugins.findings import Finding, Verdict
 PART = "doctor"
 # In the order of the table: first the checks that the others depend on. The systems' rows come between the two lists.
 FIRST: Tuple[Check, ...] = (
-    Check("agent", cluster.version),
-    Check("installed", ours.installed),
-    Check("drivers", ours.drivers),
-    Check("packages", ours.packages),
-    Check("versions", ours.everywhere),
-    Check("hook", ours.hook),
-    Check("follower", ours.watcher),
-    Check("quorum", cluster.quorum),
-    Check("ready period", cluster.ready_period),
-    Check("split action", cluster.split_action),
-    Check("stonith", cluster.stonith),
-    Check("heartbeat", cluster.heartbeat),
-    Check("links", cluster.links),
-    Check("takeover", cluster.takeover),
-    Check("frozen nodes", cluster.frozen),
-    Check("blackout", boot.blackout),
-    Check("flex_min", boot.flex_min),
-    Check("vpn", boot.vpn),
-    Check("pid file", boot.pid_file),
-    Check("ssh", boot.ssh),
-    Check("certificate", boot.certificate),
-    Check("clocks", cluster.clocks),
-    Check("config dates", cluster.config_dates),
-    Check("own name", services.own_name),
-    Check("agent ports", machine.agent_ports),
-    Check("server ports", services.taken),
-    Check("labels", services.labels),
-    Check("listener ports", machine.listeners),
-    Check("open files", machine.files),
+    Check("agent", cluster.check_agent_version),
+    Check("installed", ours.check_installation),
+    Check("drivers", ours.check_drivers),
+    Check("packages", ours.check_packages),
+    Check("versions", ours.check_versions),
+    Check("hook", ours.check_hook),
+    Check("follower", ours.check_follower),
+    Check("quorum", cluster.check_quorum),
+    Check("ready period", cluster.check_ready_period),
+    Check("split action", cluster.check_split_action),
+    Check("stonith", cluster.check_stonith),
+    Check("heartbeat", cluster.check_heartbeats),
+    Check("links", cluster.check_links),
+    Check("takeover", cluster.check_takeover),
+    Check("frozen nodes", cluster.check_frozen_nodes),
+    Check("blackout", boot.check_blackout),
+    Check("flex_min", boot.check_flex_min),
+    Check("vpn", boot.check_vpn),
+    Check("pid file", boot.check_pid_file),
+    Check("ssh", boot.check_ssh),
+    Check("certificate", boot.check_certificate),
+    Check("clocks", cluster.check_clocks),
+    Check("config dates", cluster.check_config_dates),
+    Check("own name", services.check_own_name),
+    Check("agent ports", machine.check_agent_ports),
+    Check("server ports", services.check_server_ports),
+    Check("labels", services.check_labels),
+    Check("listener ports", machine.check_listener_ports),
+    Check("open files", machine.check_open_files),
 )
 LAST: Tuple[Check, ...] = (
-    Check("other programs", machine.others),
-    Check("accounts", machine.accounts),
-    Check("backups", services.backups),
+    Check("other programs", machine.check_other_programs),
+    Check("accounts", machine.check_accounts),
+    Check("backups", services.check_backups),
     Check("expiry", check_expiry),
-    Check("schedules", services.schedules),
-    Check("podman", services.podman),
-    Check("strangers", services.strangers),
-    Check("node ports", services.node_ports),
+    Check("schedules", services.check_schedules),
+    Check("podman", services.check_podman),
+    Check("strangers", services.check_strangers),
+    Check("node ports", services.check_node_ports),
     Check("second start", services.check_fencing),
-    Check("secrets", machine.secrets),
-    Check("env values", services.env),
-    Check("kernel", machine.kernel),
+    Check("secrets", machine.check_secret_files),
+    Check("env values", services.check_env_values),
+    Check("kernel", machine.check_kernel),
 )
 
 FAILED = 1
@@ -68,25 +68,27 @@ WARNED = 6
 
 def find_checks() -> Tuple[Check, ...]:
     """Return every check, in the order of the table."""
-    return (*FIRST, *_of_systems(), *LAST)
+    return (*FIRST, *_list_system_checks(), *LAST)
 
 
-def _of_systems() -> Iterator[Check]:
+def _list_system_checks() -> Iterator[Check]:
     own = find_systems(PART)
     for name in SYSTEMS:
         programs = [keyword for keyword in load_system(name).requires.programs if keyword.row]
-        yield from (machine.of_program(name, keyword) for keyword in programs)
+        yield from (machine.make_program_check(name, keyword) for keyword in programs)
         if name in own and name not in [keyword.row for keyword in programs]:
-            yield machine.of_system(name)
+            yield machine.make_system_check(name)
 
 
 def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
     """Return every check's name and finding, in the order of the table. programs_only: only programs, packages and accounts."""
-    names = {"packages", "other programs", "accounts", *(check.name for check in _of_systems())}
+    names = {"packages", "other programs", "accounts", *(check.name for check in _list_system_checks())}
     return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 
 
 def exit_code(findings: Tuple[Tuple[str, Finding], ...]) -> int:
     """Return 1 if a check fails, 6 if one only warns, else 0. An unknown result counts as no problem."""
     verdicts = {finding.verdict for _, finding in findings}
-    return FAILED if Verdict.FAIL in verdicts else WARNED if Verdict.WARN in verdicts else 0
+    if Verdict.FAIL in verdicts:
+        return FAILED
+    return WARNED if Verdict.WARN in verdicts else 0

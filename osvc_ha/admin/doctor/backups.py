@@ -15,7 +15,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.registry import load_system
 
 
-def verdicts(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Iterator[Verdict]:
+def judge_backups(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Iterator[Verdict]:
     """Yield the verdict on each service's backups. services: as in ``Used``."""
     for system in map(load_system, filter(history.has_backups, services)):
         # A derived default is in words.

@@ -23,7 +23,9 @@ def gather_certificates(cluster: Cluster, services: Mapping[str, Mapping[str, Tu
         defaults = {(keyword.name, keyword.default) for keyword in system.keywords}
         for path, resources in services[system.name].items():
             for keywords in resources:
-                given = {**dict(keywords.items() - defaults), **({"path": path} if "path" in dict(defaults) else {})}
+                given = dict(keywords.items() - defaults)
+                if "path" in dict(defaults):
+                    given["path"] = path
                 # The resource's own status reports a wrong keyword.
                 with suppress(ConfigError):
                     found = list_certificates(system, system.parse(given), cluster, host)

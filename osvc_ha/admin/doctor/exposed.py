@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Tuple
+from typing import Optional, Tuple
 
 from osvc_ha.admin.doctor.used import Keywords
 from osvc_ha.agents.sources.surroundings import resolve_addresses
@@ -35,7 +35,7 @@ class ServerPort:
     keyword: str
 
 
-def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
+def list_server_ports(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
     """Yield the ports of one resource."""
     for port in load_system(system).requires.ports:
         number = keywords.get(port.keyword, "")
@@ -43,25 +43,24 @@ def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[Serv
             yield ServerPort(system, service, port.server, int(number), port.login)
 
 
-def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+def find_open_servers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
     """Return a sentence for each open server. found: system -> service -> the keywords of its resources here."""
-    address = _own_address(cluster, host)
-    if not address or is_loopback(address):
+    address = _find_own_address(cluster, host)
+    if address is None:
         return ()
     return tuple(
         f"{server_port.server} of {server_port.service} accepts clients at {joined(address, server_port.port)} without a login; "
         f"set its {server_port.keyword}"
         for system, path, keywords in _list_resources(found)
         if _is_asked(system, path, cluster)
-        for server_port in server_ports(system, path, keywords)
-        if _answers(server_port, address, host)
+        for server_port in list_server_ports(system, path, keywords)
+        if _answers_without_login(server_port, address, host)
     )
 
 
 def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
-    """Return the services with a server that ``open_to_strangers`` does not ask."""
-    address = _own_address(cluster, host)
-    can_ask = bool(address) and not is_loopback(address)
+    """Return the services with a server that ``find_open_servers`` does not ask."""
+    can_ask = _find_own_address(cluster, host) is not None
     unasked = {
         path
         for system, path, _ in _list_resources(found)
@@ -77,18 +76,23 @@ def _list_resources(found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]]) -> 
 
 
 def _is_asked(system: str, path: str, cluster: Cluster) -> bool:
-    """A private store needs no login. The check of the node ports looks at its firewall rules."""
+    """Are a service's servers tested? A private store needs no login: the check of the node ports looks at its firewall rules."""
     return system in SYSTEMS and not (path in cluster.objects and is_private(cluster.objects[path]))
 
 
-def _own_address(cluster: Cluster, host: Host) -> str:
+def _find_own_address(cluster: Cluster, host: Host) -> Optional[str]:
+    """Return the address at which strangers would reach this node; None if it is unknown, or loopback."""
     try:
         node = cluster.node(cluster.local)
-        return address_of(node, cluster.resolved or ({} if node.address else resolve_addresses([node.name], host)))
+        resolved = cluster.resolved
+        if not resolved and not node.address:
+            resolved = resolve_addresses([node.name], host)
+        address = address_of(node, resolved)
     except ConfigError:
-        return ""
+        return None
+    return address if address and not is_loopback(address) else None
 
 
-def _answers(server_port: ServerPort, address: str, host: Host) -> bool:
+def _answers_without_login(server_port: ServerPort, address: str, host: Host) -> bool:
     asked: bool = load_part(server_port.system, PART).answers(server_port.server, address, server_port.port, host)
     return asked

@@ -150,13 +150,13 @@ class Watcher:
 
 @dataclass(frozen=True)
 class Taken:
-    """A port that one of our servers needs. who, way_out: from port_holders.py. service: the one that needs it, "" if there is none yet."""
+    """A port that one of our servers needs. who, way_out: from port_holders.py. service: the one that needs it, if any."""
 
     port: int
     server: str
     who: str
     way_out: str
-    service: str = ""
+    service: Optional[str] = None
 
 
 @dataclass(frozen=True)
@@ -232,7 +232,7 @@ class Facts:
     to_add: Mapping[str, str] = field(default_factory=dict)
     datagrams: Optional[FrozenSet[int]] = None
     taken: Tuple[Taken, ...] = ()
-    own_name: Tuple[str, str] = ("", "")
+    own_name: Optional[Tuple[str, str]] = None
     lists: bool = False
     postdated: Mapping[str, float] = field(default_factory=dict)
     own: Mapping[str, Finding] = field(default_factory=dict)

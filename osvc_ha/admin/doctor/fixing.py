@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import List, NamedTuple, Set, Tuple
+from typing import List, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.feed import Feed
@@ -42,9 +42,12 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
     """
     feed = Feed(host)
 
-    def is_back(nodes: Set[str], former: int) -> bool:
+    def is_back(nodes: Set[str], former: Optional[int]) -> bool:
+        """former: the daemon that has to be replaced first."""
         with suppress(HaError):
-            return (not former or daemon_pid(host) not in (0, former)) and nodes <= set(feed.read().alive())
+            if former and daemon_pid(host) in (0, former):
+                return False
+            return nodes <= set(feed.read().alive())
         return False
 
     try:
@@ -52,8 +55,8 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
         for change in fix.changes:
             say(change)
             # Under systemd, agent 3 only schedules its restart, and the old daemon answers for some seconds more.
-            former = daemon_pid(host) if change.command == spelled("3", "restart") else 0
-            _make(change, host)
+            former = daemon_pid(host) if change.command == spelled("3", "restart") else None
+            _make_change(change, host)
             if not host.wait(partial(is_back, before, former), SECONDS, 0.5):
                 raise ApplyError(f"the agent does not hear {' '.join(sorted(before))} after `{change.command}`; see `om mon`")
     except HaError as error:
@@ -61,7 +64,7 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
     return fix
 
 
-def _make(change: Change, host: Host) -> None:
+def _make_change(change: Change, host: Host) -> None:
     if change.file:
         host.replace(Path(change.file), change.text, 0o644)
     for _ in range(change.tries):

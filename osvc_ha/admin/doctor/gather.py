@@ -14,12 +14,12 @@ from typing import Dict, Optional, Tuple
 from osvc_ha import __version__
 from osvc_ha.admin import install
 from osvc_ha.admin.doctor import PART, network, node, parsing
-from osvc_ha.admin.doctor.backups import verdicts
+from osvc_ha.admin.doctor.backups import judge_backups
 from osvc_ha.admin.doctor.certificates import gather_certificates
 from osvc_ha.admin.doctor.checks.cluster import GREAT
 from osvc_ha.admin.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.admin.doctor.encryption import find_slow_encryption
-from osvc_ha.admin.doctor.exposed import list_unasked, open_to_strangers
+from osvc_ha.admin.doctor.exposed import find_open_servers, list_unasked
 from osvc_ha.admin.doctor.facts import AgentFacts, Bounds, Facts, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.admin.doctor.network import read_links
 from osvc_ha.admin.doctor.node import read_boot
@@ -63,14 +63,15 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
     settings: keywords by system, as in settings.yaml. planned: resources that do not exist yet; their programs are checked too.
     """
     found = install.find_node(host)
+    absent = _find_absent_packages()
     facts = Facts(
         version=__version__,
         to_install=install.links_to_make(found),
-        files=_files(host),
-        watchers=tuple(_watchers(host)),
-        sysctls=_sysctls(host),
-        absent=_absent(),
-        to_add={name: command(name) for name in _absent()},
+        files=_read_file_limit(host),
+        watchers=tuple(_read_followers(host)),
+        sysctls=_read_kernel_settings(host),
+        absent=absent,
+        to_add={name: command(name) for name in absent},
         now=host.now(),
         own_name=node.own_name(host, ""),
         lists=node.lists(host),
@@ -78,7 +79,7 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         postdated=dated_after(host.now() + GREAT),
     )
     with contextlib.suppress(ObserveError):
-        facts = replace(facts, sockets=_listening(), datagrams=node.datagrams(host))
+        facts = replace(facts, sockets=_list_listening_sockets(), datagrams=node.datagrams(host))
     with contextlib.suppress(ObserveError):
         broken, old = install.driver_state(found)
         facts = replace(facts, drivers=broken, old_daemon=old)
@@ -87,37 +88,39 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         facts = replace(facts, silence="this node has no OpenSVC agent")
     else:
         try:
-            facts, used = _agent(facts, found.om, settings, host)
+            facts, used = _add_agent_facts(facts, found.om, settings, host)
         except HaError as error:
             facts = replace(facts, silence=str(error))
     if planned is not None:
         used = replace(used, resources={name: (*used.resources.get(name, ()), *planned.resources.get(name, ())) for name in SYSTEMS})
         # No follower has to run yet.
         more = set(planned.resources) - {"follow"}
-        facts = replace(facts, agent=facts.agent and replace(facts.agent, systems=tuple(sorted(more.union(facts.agent.systems)))))
+        if facts.agent:
+            systems = tuple(sorted(more.union(facts.agent.systems)))
+            facts = replace(facts, agent=replace(facts.agent, systems=systems))
     if facts.agent and facts.agent.kind == "2.1" and "application" in facts.agent.systems:
         facts = replace(facts, slow_encryption=find_slow_encryption(facts.agent.local, facts.agent.nodes, host))
-    return _of_used(facts, used, host)
+    return _add_used_facts(facts, used, host)
 
 
-def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
+def _add_used_facts(facts: Facts, used: Used, host: Host) -> Facts:
     """Add what the keywords in use refer to on this machine."""
     haproxies = used.all_of("haproxy")
     named = facts.agent.secret_files if facts.agent else ()
     return replace(
         facts,
         bind=tuple(dict.fromkeys(part.strip() for haproxy in haproxies for part in haproxy["bind"].split(","))),
-        programs=_programs(used, host),
+        programs=_read_programs(used, host),
         rowless=tuple(keyword.usual for name in SYSTEMS for keyword in load_system(name).requires.programs if not keyword.row),
-        kept=tuple(_kept([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
+        kept=tuple(_list_secret_files([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
         missing_accounts=tuple(node.missing_accounts(used)),
         taken=node.taken(used, host),
-        own=_own(facts.agent, used, host) if facts.agent else {},
+        own=_ask_systems(facts.agent, used, host) if facts.agent else {},
     )
 
 
-def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts, Used]:
+def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts, Used]:
     """Add the agent's information, and how its services look from outside."""
     feed = Feed(host)
     cluster = feed.read()
@@ -139,14 +142,14 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
-        agent=parsing.with_clocks(agent, _clocks(agent, host)),
+        agent=parsing.add_clocks(agent, _read_clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
-        open_ports=open_to_strangers(cluster, used.services, host),
+        open_ports=find_open_servers(cluster, used.services, host),
         unasked=list_unasked(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
         unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
-        backups=tuple(verdicts(cluster, used.services, host)),
+        backups=tuple(judge_backups(cluster, used.services, host)),
         certificates=tuple(gather_certificates(cluster, used.services, host)),
         unused=unused_values(cluster),
         runs=read_runs(cluster, host),
@@ -155,45 +158,46 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     ), used
 
 
-def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
+def _read_clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
     """Return the clocks of the peers that answer."""
     peers = [name for name in facts.nodes if name != facts.local]
     found: Dict[str, Optional[Bounds]] = {}
     if facts.kind == "3":
-        found = {name: network.clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
+        found = {name: network.read_clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
     else:
         # With an agent that can only be read with om there is no socket.
         with contextlib.suppress(HaError):
             socket = find_agent().socket
-            found = {name: network.clock_of_v2(name, socket, host) for name in peers}
+            found = {name: network.read_clock_of_v2(name, socket, host) for name in peers}
     return {name: bounds for name, bounds in found.items() if bounds is not None}
 
 
-def _listening() -> Tuple[Socket, ...]:
+def _list_listening_sockets() -> Tuple[Socket, ...]:
     found = {Socket(*where, port_holders.program(pid)) for where, pid in ports.sockets()}
     return tuple(sorted(found, key=lambda socket: (socket.port, socket.address)))
 
 
-def _files(host: Host) -> Optional[int]:
+def _read_file_limit(host: Host) -> Optional[int]:
     with contextlib.suppress(ObserveError):
-        if limits := host.read(Path(f"/proc/{daemon_pid(host)}/limits")):
-            return parsing.hard_limit(limits)
+        limits = host.read(Path(f"/proc/{daemon_pid(host)}/limits"))
+        if limits:
+            return parsing.parse_hard_limit(limits)
     return None
 
 
-def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
-    """By usual name. For containers, this is the program that a command on this machine would use, if there is one."""
+def _read_programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
+    """Return the programs in use, by usual name. For containers, this is the one that a command on this machine would use."""
     found = {}
-    for system, program in ((name, keyword) for name in SYSTEMS for keyword in load_system(name).requires.programs):
-        names = [
-            resource.get(program.keyword, program.usual) for resource in used.resources.get(system, ()) if node.runs_packages(resource)
-        ]
-        asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
-        found[program.usual] = tuple(Program(name, _version(name, program.option, host), bool(names)) for name in asked)
+    for system in SYSTEMS:
+        resources = [resource for resource in used.resources.get(system, ()) if node.runs_packages(resource)]
+        for program in load_system(system).requires.programs:
+            names = [resource.get(program.keyword, program.usual) for resource in resources]
+            asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
+            found[program.usual] = tuple(Program(name, _read_version(name, program.option, host), bool(names)) for name in asked)
     return found
 
 
-def _own(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
+def _ask_systems(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
     """Return the findings of the own doctor.py of each system in use."""
     found: Dict[str, Finding] = {}
     for name in set(agent.systems) & set(find_systems(PART)):
@@ -203,7 +207,7 @@ def _own(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
     return found
 
 
-def _version(program: str, option: str, host: Host) -> str:
+def _read_version(program: str, option: str, host: Host) -> str:
     try:
         done = host.run([program, option])
     except HaError:
@@ -211,7 +215,7 @@ def _version(program: str, option: str, host: Host) -> str:
     return " ".join((done.out or done.err).split()[:3]) if done.code == 0 else ""
 
 
-def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
+def _list_secret_files(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
     """Yield files with secrets. folders: directories with HAProxy's credentials."""
     files = [str(path) for folder in folders for path in sorted(folder.glob("*")) if path.is_file()]
     for path, secret in [(str(SETTINGS), False), *((path, True) for path in dict.fromkeys((*files, *named)))]:
@@ -220,7 +224,7 @@ def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
             yield Kept(path, mode & 0o7777, is_open(mode), secret)
 
 
-def _absent() -> Dict[str, Tuple[str, ...]]:
+def _find_absent_packages() -> Dict[str, Tuple[str, ...]]:
     found = {
         name: tuple(package for package in load_system(name).requires.packages if importlib.util.find_spec(package) is None)
         for name in SYSTEMS
@@ -228,14 +232,14 @@ def _absent() -> Dict[str, Tuple[str, ...]]:
     return {name: packages for name, packages in found.items() if packages}
 
 
-def _watchers(host: Host) -> Iterator[Watcher]:
+def _read_followers(host: Host) -> Iterator[Watcher]:
     for file in sorted(RUN.glob("*/watch.json")):
         with contextlib.suppress(ObserveError):
             seen = parse_seen(host.read(file))
             yield Watcher(str(file), seen.pid, seen.pid > 0 and host.alive(seen.pid), seen.looked_at, troubles(seen))
 
 
-def _sysctls(host: Host) -> Dict[str, str]:
+def _read_kernel_settings(host: Host) -> Dict[str, str]:
     found = {}
     for name, file in KERNEL.items():
         with contextlib.suppress(ObserveError):

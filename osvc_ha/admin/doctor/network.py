@@ -37,17 +37,17 @@ def read_links(cluster: Cluster, host: Host) -> Links:
     measured = tuple(link for link in measure_links(cluster) if link.node in cluster.alive())
     places = list_places(cluster)
     answering = [link.node for link in measured if link.round_trip is not None]
-    lost = of_each(lambda node: _too_large(places[node][0], host), answering)
+    lost = of_each(lambda node: _find_vanishing_mtu(places[node][0], host), answering)
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})
 
 
-def _too_large(address: str, host: Host) -> int:
-    """Return the route's MTU, if small packets arrive and those of that size vanish; else 0. Also 0 without ping."""
+def _find_vanishing_mtu(address: str, host: Host) -> Optional[int]:
+    """Return the route's MTU, if small packets arrive and those of that size vanish; else None. Also None without ping."""
     with suppress(OSError, HaError):
         family, where = resolve(address, 9)
         level, option, headers = MTU[family]
 
-        def mtu() -> int:
+        def read_mtu() -> int:
             with socket.socket(family, socket.SOCK_DGRAM) as unsent:
                 unsent.connect(where)
                 return unsent.getsockopt(level, option)
@@ -56,10 +56,11 @@ def _too_large(address: str, host: Host) -> int:
             argv = ("ping", "-nq", "-c", "1", "-i", "0.2", "-w", "2", "-M", "do", "-s", str(size), str(where[0]))
             return host.run(argv, distance.allow(PING_SECONDS, 1, address)).code == 0
 
-        before = mtu()
+        before = read_mtu()
         # A router that reports the size has lowered the route's MTU, and TCP copes with that.
-        return before if not arrives(before - headers) and mtu() == before and arrives(headers) else 0
-    return 0
+        if not arrives(before - headers) and read_mtu() == before and arrives(headers):
+            return before
+    return None
 
 
 # Compares a peer's clock with ours. The result is the least and the greatest lead of the peer's clock, or None without an answer.
@@ -70,7 +71,7 @@ def _too_large(address: str, host: Host) -> int:
 SECONDS = 2.0
 
 
-def clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
+def read_clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
     """Read a peer's clock from the Date header of its listener. Works only in the main thread, because the deadline is a signal.
 
     A signal is needed because the client's own time-out starts anew with every byte. The date has whole seconds. The certificate is not
@@ -93,7 +94,7 @@ def clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
     return (moment - host.now(), moment + 1.0 - began)
 
 
-def clock_of_v2(peer: str, socket: Path, host: Host) -> Optional[Bounds]:
+def read_clock_of_v2(peer: str, socket: Path, host: Host) -> Optional[Bounds]:
     """Read a peer's clock from the time stamp of its statistics. socket: our own agent's, which forwards the question."""
     began = host.now()
     try:

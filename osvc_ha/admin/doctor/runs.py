@@ -20,7 +20,7 @@ OURS = re.compile(r"status_schedule|task#.*\.schedule")
 
 
 def read_runs(cluster: Cluster, host: Host) -> Optional[Tuple[Run, ...]]:
-    """Return those on this node; None if the agent does not tell them."""
+    """Return the next runs on this node; None if the agent does not tell them."""
     paths = [path for path, service in cluster.objects_here().items() if list_resources(service.config)]
     if not paths:
         return ()
@@ -32,22 +32,22 @@ def read_runs(cluster: Cluster, host: Host) -> Optional[Tuple[Run, ...]]:
 
 
 def _parse_runs(listed: Any, only: str, local: str) -> Iterator[Run]:
-    """Agent 2.1 leaves the path out for a single service."""
+    """Yield the runs in either agent's list. only: the service, if agent 2.1 leaves its path out because it is the only one."""
     if "items" in listed:
-        for item in (item for item in listed["items"] if item["meta"]["node"] == local):
-            yield Run(
-                full_path(item["meta"]["object"]), item["data"]["key"], item["data"]["schedule"], moment(item["data"]["next_run_at"]) or 0
-            )
+        for item in listed["items"]:
+            if item["meta"]["node"] == local:
+                entry = item["data"]
+                yield Run(full_path(item["meta"]["object"]), entry["key"], entry["schedule"], moment(entry["next_run_at"]) or 0)
         return
-    for path, entries in listed.items() if isinstance(listed, dict) else [(only, listed)]:
+    by_path = listed if isinstance(listed, dict) else {only: listed}
+    for path, entries in by_path.items():
         for entry in entries:
-            yield Run(
-                full_path(path), entry["config_parameter"].removeprefix("DEFAULT."), entry["schedule_definition"], entry["next_run"] or 0
-            )
+            keyword = entry["config_parameter"].removeprefix("DEFAULT.")
+            yield Run(full_path(path), keyword, entry["schedule_definition"], entry["next_run"] or 0)
 
 
 def _name_value(run: Run, cluster: Cluster) -> Run:
-    """The templates have a task's schedule in [env]."""
+    """Return a run with the keyword that really has its schedule. The templates have a task's schedule in [env]."""
     section, _, keyword = run.keyword.rpartition(".")
     value = re.fullmatch(r"\{(env\.\w+)\}", cluster.objects[run.path].config.get(section, {}).get(keyword, ""))
     return Run(run.path, value[1], run.schedule, run.at) if value else run

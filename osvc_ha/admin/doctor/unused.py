@@ -23,27 +23,25 @@ REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 def unused_values(cluster: Cluster) -> Tuple[str, ...]:
     """Return a sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
-    return tuple(
-        sentence for _, service in sorted(cluster.objects.items()) if list_resources(service.config) for sentence in _unused(service)
-    )
+    ours = (service for _, service in sorted(cluster.objects.items()) if list_resources(service.config))
+    return tuple(sentence for service in ours for sentence in _describe_unused_values(service))
 
 
-def _unused(owner: Object) -> Iterator[str]:
+def _describe_unused_values(owner: Object) -> Iterator[str]:
     names = {key.partition("@")[0]: value for key, value in owner.env.items()}
     used = {name for keys in owner.config.values() for value in keys.values() for name in REFERENCE.findall(value)}
     # Such as redis.maxmemory. The system itself reports one that its server does not know.
-    settings = [
-        prefix for system in BY_SYSTEM.keys() & list_resources(owner.config).values() if (prefix := BY_SYSTEM[system].group.settings)
-    ]
+    stores = (BY_SYSTEM[system] for system in BY_SYSTEM.keys() & list_resources(owner.config).values())
+    settings = [store.group.settings for store in stores if store.group.settings]
     for name, value in names.items():
         if name not in used and name not in (COMMENT, *READ) and not name.lower().startswith((FAMILY, *settings)):
             # The correct name usually exists too, because the template has it.
             near = difflib.get_close_matches(name, sorted(used), 1)
             hint = f"; did you mean {near[0]}?" if near else ""
-            yield f"{owner.path}: {name}={_shown(name, value)} in its [env] is not used{hint}"
+            yield f"{owner.path}: {name}={_show_value(name, value)} in its [env] is not used{hint}"
 
 
-def _shown(name: str, value: str) -> str:
+def _show_value(name: str, value: str) -> str:
     """Return the value, shortened; never a secret."""
     secret = any(word in name.lower() for word in ("pass", "pwd", "secret", "token", "key", "credential", "auth", "private"))
     return "…" if secret or len(value) > 40 or ("://" in value and "@" in value) else value

@@ -34,7 +34,7 @@ class Used:
 
     def by_command(self, system: str) -> Keywords:
         """Return the keywords that a command would use for this system."""
-        return _with_defaults(system, self.settings.get(system, {}))
+        return _add_defaults(system, self.settings.get(system, {}))
 
     def all_of(self, system: str) -> Tuple[Keywords, ...]:
         """Return the keywords of each resource of this system, or those of a command if there is none."""
@@ -64,12 +64,12 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
                 untold[system] = f"{rid} of {path}: {error}"
                 continue
             if section.get("disable", "false") == "false":
-                given = _with_defaults(system, read_keywords(load_system(system), section)[0])
+                given = _add_defaults(system, read_keywords(load_system(system), section)[0])
                 services.setdefault(system, {}).setdefault(path, []).append(given)
     by_service = {system: {path: tuple(several) for path, several in found.items()} for system, found in services.items()}
     resources = {system: tuple(keywords for several in found.values() for keywords in several) for system, found in by_service.items()}
     return Used(settings, resources, untold, by_service)
 
 
-def _with_defaults(system: str, given: Keywords) -> Keywords:
+def _add_defaults(system: str, given: Keywords) -> Keywords:
     return {**{keyword.name: keyword.default for keyword in load_system(system).keywords}, **given}

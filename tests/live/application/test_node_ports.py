@@ -32,7 +32,7 @@ cluster = load_cluster(Path("/root/cluster.json"), Host())[0]
 from osvc_ha.admin.doctor import facts, node_ports
 from osvc_ha.admin.doctor.checks import services
 found = facts.Facts(facts.AgentFacts("3", "n1", (), {}), node_ports=node_ports.read_node_ports(cluster, Host()))
-print(services.node_ports(found).fix)
+print(services.check_node_ports(found).fix)
 """
 
 

@@ -43,9 +43,9 @@ def test_a_server_without_a_login_is_named(servers: dict[str, tuple[str, int]], 
     cluster = Cluster("1", "c", "n1", {"n1": Node("n1", True, labels={"osvc_ha_address": address})}, {cache.path: cache})
     both = ({"port": str(port), "sentinel_port": str(servers["sentinel"][1])}, {"port": str(servers["closed"][1])})
     found = {"redis": {"prod/svc/cache": both}}
-    assert exposed.open_to_strangers(cluster, found, host) == ()
+    assert exposed.find_open_servers(cluster, found, host) == ()
     monkeypatch.setattr(exposed, "is_loopback", lambda text: False)
-    said = exposed.open_to_strangers(cluster, found, host)
+    said = exposed.find_open_servers(cluster, found, host)
     assert [line.partition(";")[0] for line in said] == [
         f"redis-server of prod/svc/cache accepts clients at {address}:{port} without a login",
         f"Sentinel of prod/svc/cache accepts clients at {address}:{servers['sentinel'][1]} without a login",

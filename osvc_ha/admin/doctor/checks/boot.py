@@ -15,7 +15,7 @@ PATIENT = 2
 PARALLEL = 10
 
 
-def blackout(facts: Facts) -> Finding:
+def check_blackout(facts: Facts) -> Finding:
     """Check that the cluster comes back after a blackout.
 
     An agent freezes its node when a peer is late, and the freeze spreads (docs/boot.md).
@@ -48,8 +48,11 @@ def blackout(facts: Facts) -> Finding:
     return ok("a majority comes back by itself" if agent.quorum else f"[{REJOIN}] is there, and acts when cluster.quorum is on")
 
 
-def flex_min(facts: Facts) -> Finding:
-    """A service below its flex_min is `warn`, and both agents start no child of a parent that is not `up`."""
+def check_flex_min(facts: Facts) -> Finding:
+    """Check that flex_min is the majority.
+
+    A service below its flex_min is `warn`, and both agents start no child of a parent that is not `up`.
+    """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
@@ -63,8 +66,11 @@ def flex_min(facts: Facts) -> Finding:
     return advise(f"{said}; with too many, a service that has it in `parents` does not fail over", *changes)
 
 
-def vpn(facts: Facts) -> Finding:
-    """The vendor's unit knows no VPN. At a shutdown systemd could then end the VPN before the handovers."""
+def check_vpn(facts: Facts) -> Finding:
+    """Check that the agent starts after the VPN.
+
+    The vendor's unit knows no VPN. At a shutdown systemd could then end the VPN before the handovers.
+    """
     if facts.agent is None or facts.boot is None or facts.boot.after is None:
         return unknown(facts.silence or "the agent is no unit of systemd")
     early = [unit for unit in facts.boot.vpns if unit not in facts.boot.after]
@@ -75,8 +81,11 @@ def vpn(facts: Facts) -> Finding:
     return ok(f"the agent starts after {', '.join(facts.boot.vpns)}" if facts.boot.vpns else "no known VPN runs here")
 
 
-def pid_file(facts: Facts) -> Finding:
-    """Agent 3 does not sync its pid file, and does not start while that file is empty (daemoncmd, extractPidFromPidFile)."""
+def check_pid_file(facts: Facts) -> Finding:
+    """Check that an empty pid file is removed before the agent starts.
+
+    Agent 3 does not sync its pid file, and does not start while that file is empty (daemoncmd, extractPidFromPidFile).
+    """
     if facts.agent is not None and facts.agent.kind != "3":
         return ok("not needed: agent 2.1 starts with an empty one")
     if facts.agent is None or facts.boot is None or facts.boot.after is None:
@@ -91,7 +100,7 @@ def pid_file(facts: Facts) -> Finding:
     )
 
 
-def ssh(facts: Facts) -> Finding:
+def check_ssh(facts: Facts) -> Finding:
     """Check ssh to the other nodes. `restart`, `drill`, `timeline`, `backup` and the rotations run osvc-ha on other nodes."""
     if facts.agent is None or facts.boot is None:
         return unknown(facts.silence or "not tried")
@@ -110,7 +119,7 @@ def ssh(facts: Facts) -> Finding:
     return advise(said, trust, *map(Change, known))
 
 
-def certificate(facts: Facts) -> Finding:
+def check_certificate(facts: Facts) -> Finding:
     """Check the names in the cluster's certificate.
 
     Agent 3 names only the first node in it (daemon/listener/certs.go), and a node can join only through a node that is named.

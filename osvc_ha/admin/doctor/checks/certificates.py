@@ -12,9 +12,10 @@ def check_expiry(facts: Facts) -> Finding:
     if facts.agent is None:
         return unknown(facts.silence)
     found = sort_by_end(facts.certificates)
-    if warnings := "; ".join(warn_of_expiry(found, facts.now)):
+    if not found:
+        return ok("no certificate with an end date was found")
+    warnings = "; ".join(warn_of_expiry(found, facts.now))
+    if warnings:
         verdict = fail if facts.now > found[0].ends else warn
         return verdict(warnings, "osvc-ha doctor  # after the renewal: docs/monitoring.md#certificates")
-    return ok(
-        f"the certificates found on this node are valid until {found[0].date}" if found else "no certificate with an end date was found"
-    )
+    return ok(f"the certificates found on this node are valid until {found[0].date}")

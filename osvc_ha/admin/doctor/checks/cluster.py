@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from math import ceil
 from typing import Tuple
 
@@ -32,15 +31,14 @@ SLOW_TAKEOVER = {kind: beat.timeout + 4 for kind, beat in QUICK.items()}
 SPREAD_SECONDS = 5
 
 
-def version(facts: Facts) -> Finding:
-    """All nodes should run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/guarantees.md)."""
+def check_agent_version(facts: Facts) -> Finding:
+    """Check that all nodes run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/guarantees.md)."""
     if facts.agent is None:
         return fail(facts.silence, "om daemon start  # on a node with an agent")
     reported = {name: node.version for name, node in facts.agent.nodes.items() if node.version}
     if len(set(reported.values())) > 1:
-        return warn(
-            ", ".join(f"{name} {said}" for name, said in sorted(reported.items())), "upgrade the agents to one version, node by node"
-        )
+        versions = ", ".join(f"{name} {said}" for name, said in sorted(reported.items()))
+        return warn(versions, "upgrade the agents to one version, node by node")
     silent = sorted(set(facts.agent.nodes) - set(reported))
     if silent:
         said = f"agent {facts.agent.kind}; its version is unknown on {', '.join(silent)}"
@@ -48,8 +46,11 @@ def version(facts: Facts) -> Finding:
     return ok(f"agent {facts.agent.kind}, version {next(iter(reported.values()))}, on {', '.join(sorted(reported))}")
 
 
-def quorum(facts: Facts) -> Finding:
-    """Quorum is off by default on both agents, and then both sides of a split start the service (2.1: measured; om3: node_keywords.go)."""
+def check_quorum(facts: Facts) -> Finding:
+    """Check that quorum is on, and that a split leaves a majority.
+
+    Quorum is off by default on both agents, and then both sides of a split start the service (2.1: measured; om3: node_keywords.go).
+    """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
@@ -61,17 +62,17 @@ def quorum(facts: Facts) -> Finding:
             spelled(agent.kind, "cluster_set", "cluster.quorum=true"),
         )
     if agent.arbitrators:
-        return _arbitrators(agent)
+        return _check_arbitrators(agent)
     if len(agent.members) % 2 == 0:
         return warn(
             f"{len(agent.members)} nodes and no arbitrator: after a split into halves neither has a majority, and all nodes crash",
-            _add(agent),
+            _spell_new_arbitrator(agent),
         )
     return ok(f"on, {len(agent.members)} nodes, no arbitrator")
 
 
-def _arbitrators(agent: AgentFacts) -> Finding:
-    """Judges by the published status: an arbitrator that is only configured has no vote.
+def _check_arbitrators(agent: AgentFacts) -> Finding:
+    """Check the arbitrators by the published status: an arbitrator that is only configured has no vote.
 
     2.1 ignores an arbitrator without a secret (core/node/node.py, arbitrators). One that is down still counts as a vote that is needed.
     """
@@ -81,22 +82,21 @@ def _arbitrators(agent: AgentFacts) -> Finding:
         if ignoring:
             needs = "name and secret" if agent.kind == "2.1" else "uri"
             said = f"arbitrator#{arbitrator} has no vote: {', '.join(ignoring)} ignores it; it needs {needs}"
-            return fail(said, _add(agent, arbitrator))
+            return fail(said, _spell_new_arbitrator(agent, arbitrator))
         down = [name for name, votes in reported.items() if votes[arbitrator] != "up"]
         if down:
             said = f"arbitrator#{arbitrator} is down for {', '.join(down)}: its vote is missing, but still counted"
-            fix = (
-                f"om node ping --node <name of arbitrator#{arbitrator}>"
-                if agent.kind == "2.1"
-                else f"om cluster config get --kw arbitrator#{arbitrator}.uri"
-            )
+            if agent.kind == "2.1":
+                fix = f"om node ping --node <name of arbitrator#{arbitrator}>"
+            else:
+                fix = f"om cluster config get --kw arbitrator#{arbitrator}.uri"
             return fail(said, f"{fix}  # on {down[0]}; then start it, or fix the connection to it")
     if not reported:
         return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, whose state the agents do not report")
     return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, up")
 
 
-def _add(agent: AgentFacts, name: str = "1") -> str:
+def _spell_new_arbitrator(agent: AgentFacts, name: str = "1") -> str:
     """Return the fix that adds an arbitrator: on 2.1 a machine with an agent and its secret, on 3 any address that accepts connections."""
     if agent.kind != "2.1":
         return spelled(agent.kind, "cluster_set", f"arbitrator#{name}.uri=<host:port of a third place>")
@@ -104,8 +104,10 @@ def _add(agent: AgentFacts, name: str = "1") -> str:
     return spelled(agent.kind, "cluster_set", *words)
 
 
-def ready_period(facts: Facts) -> Finding:
-    """The side with quorum may start services only after the other side has crashed itself.
+def check_ready_period(facts: Facts) -> Finding:
+    """Check the ready period.
+
+    The side with quorum may start services only after the other side has crashed itself.
 
     The sides notice the split up to one heartbeat interval apart, because each counts from the last beat it received. Measured on 2.1 with
     ready_period 1 s: the start was decided 0.5 s before the crash.
@@ -118,11 +120,11 @@ def ready_period(facts: Facts) -> Finding:
     reported = {name: node.ready for name, node in agent.nodes.items() if node.ready is not None}
     if not reported:
         return unknown("node.ready_period is unknown")
-    delay = _suicide(agent)
+    delay = _find_crash_delay(agent)
     least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
     name, ready = min(reported.items(), key=lambda pair: pair[1])
     said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
-    change = change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s"))
+    change = change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={ceil(least)}s"))
     fix = f"{change.command}  # on {name}"
     own = [change] if reported.get(agent.local, least) < least else []
     if ready <= delay:
@@ -132,7 +134,7 @@ def ready_period(facts: Facts) -> Finding:
     return ok(f"{ready:g} s, {least:.3g} s needed")
 
 
-def split_action(facts: Facts) -> Finding:
+def check_split_action(facts: Facts) -> Finding:
     """Check what a node without quorum does.
 
     On agent 3, `disabled` lets the minority keep running what the majority starts. 2.1 only has crash and reboot (nodedict.py).
@@ -148,7 +150,7 @@ def split_action(facts: Facts) -> Finding:
     return ok(", ".join(reported)) if reported else unknown("not told")
 
 
-def stonith(facts: Facts) -> Finding:
+def check_stonith(facts: Facts) -> Finding:
     """Check fencing. Both agents start even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
     agent = facts.agent
     if agent is None:
@@ -166,17 +168,18 @@ def stonith(facts: Facts) -> Finding:
     )
 
 
-def heartbeat(facts: Facts) -> Finding:
-    """Both agents' default of 15 s / 5 s allows three lost beats. One lost beat must not make a node look dead."""
+def check_heartbeats(facts: Facts) -> Finding:
+    """Check the heartbeats' timers.
+
+    Both agents' default of 15 s / 5 s allows three lost beats. One lost beat must not make a node look dead.
+    """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
     if not agent.heartbeats:
-        return (
-            ok("not needed: one node")
-            if len(agent.members) < 2
-            else fail("none configured", spelled(agent.kind, "cluster_set", "hb#1.type=unicast"))
-        )
+        if len(agent.members) < 2:
+            return ok("not needed: one node")
+        return fail("none configured", spelled(agent.kind, "cluster_set", "hb#1.type=unicast"))
     for name, beat in sorted(agent.heartbeats.items()):
         timeout = max(LEAST_BEATS * beat.interval, 1)
         change = change_by_om(list_words(agent.kind, "cluster_set", f"{name}.timeout={timeout:g}s"), shared=True)
@@ -188,7 +191,7 @@ def heartbeat(facts: Facts) -> Finding:
     return ok(", ".join(f"{name} {beat.timeout:g} s / {beat.interval:g} s" for name, beat in sorted(agent.heartbeats.items())))
 
 
-def takeover(facts: Facts) -> Finding:
+def check_takeover(facts: Facts) -> Finding:
     """Check how soon an application is started elsewhere. The stores elect by themselves, and need no quick agent."""
     agent = facts.agent
     if agent is None:
@@ -211,7 +214,7 @@ def takeover(facts: Facts) -> Finding:
             "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
         )
     ready = agent.nodes[agent.local].ready or 0.0
-    least = ceil(_suicide(agent) + quick.interval)
+    least = ceil(_find_crash_delay(agent) + quick.interval)
     seconds = longest + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
     if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
@@ -226,8 +229,11 @@ def takeover(facts: Facts) -> Finding:
     return advise(said, *changes)
 
 
-def frozen(facts: Facts) -> Finding:
-    """A frozen node starts nothing, takes nothing over, and does not crash itself without quorum (2.1: daemon/shared.py)."""
+def check_frozen_nodes(facts: Facts) -> Finding:
+    """Check that no node is frozen.
+
+    A frozen node starts nothing, takes nothing over, and does not crash itself without quorum (2.1: daemon/shared.py).
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     found = sorted(name for name, node in facts.agent.nodes.items() if node.frozen)
@@ -239,24 +245,31 @@ def frozen(facts: Facts) -> Finding:
     return ok("none")
 
 
-def clocks(facts: Facts) -> Finding:
-    """In both agents the newest time stamp wins (configs, orders). The bounds come from each peer's own answer."""
+def check_clocks(facts: Facts) -> Finding:
+    """Check that the nodes' clocks agree.
+
+    In both agents the newest time stamp wins (configs, orders). The bounds come from each peer's own answer.
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     peers = {name: node.clock for name, node in facts.agent.nodes.items() if name != facts.agent.local}
     for name, bounds in sorted(peers.items()):
-        if bounds is not None and _surely(bounds) > SLIGHT:
+        if bounds is not None and _find_least_offset(bounds) > SLIGHT:
             low, high = bounds
-            said = f"{name} is {f'at least {low:.1f} s ahead' if low > 0 else f'at least {-high:.1f} s behind'}"
-            return (fail if _surely(bounds) > GREAT else warn)(said, "chronyc makestep  # there, and here")
+            said = f"{name} is at least {low:.1f} s ahead" if low > 0 else f"{name} is at least {-high:.1f} s behind"
+            verdict = fail if _find_least_offset(bounds) > GREAT else warn
+            return verdict(said, "chronyc makestep  # there, and here")
     vague = sorted(name for name, bounds in peers.items() if bounds is None or max(-bounds[0], bounds[1]) > GREAT)
     if vague:
         return unknown(f"{', '.join(vague)} did not report the time in time", "chronyc tracking  # on each node")
     return ok(f"{', '.join(sorted(peers))} within {GREAT:g} s of ours" if peers else "one node")
 
 
-def config_dates(facts: Facts) -> Finding:
-    """A clock that was ahead leaves such dates. There is no fix: with earlier dates, the old copy of a node that is away would win."""
+def check_config_dates(facts: Facts) -> Finding:
+    """Check that no config is dated in the future.
+
+    A clock that was ahead leaves such dates. There is no fix: with earlier dates, the old copy of a node that is away would win.
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     if not facts.postdated:
@@ -264,21 +277,22 @@ def config_dates(facts: Facts) -> Finding:
     if len(facts.agent.members) < 2:
         return ok("one node copies no config")
     date, file = max((date, file) for file, date in facts.postdated.items())
-    minutes = math.ceil((date - facts.now) / 60)
+    minutes = ceil((date - facts.now) / 60)
     said = f"{file} is dated {minutes} min in the future, so a change by `om` may not reach the other nodes"
-    return warn(
-        said, f"find /etc/opensvc -name '*.conf' ! -path /etc/opensvc/node.conf -newermt now  # change none of these for {minutes} min"
-    )
+    fix = f"find /etc/opensvc -name '*.conf' ! -path /etc/opensvc/node.conf -newermt now  # change none of these for {minutes} min"
+    return warn(said, fix)
 
 
-def _surely(bounds: Tuple[float, float]) -> float:
+def _find_least_offset(bounds: Tuple[float, float]) -> float:
+    """Return the seconds by which a clock differs at least."""
     return max(bounds[0], -bounds[1], 0.0)
 
 
-def _suicide(agent: AgentFacts) -> float:
+def _find_crash_delay(agent: AgentFacts) -> float:
+    """Return the seconds after which a node that has noticed a split crashes itself."""
     if agent.kind == "2.1":
         return SUICIDE_2 + sum(agent.arbitrators.values())
-    return SUICIDE_3 * (3 if agent.arbitrators else 1)
+    return 3 * SUICIDE_3 if agent.arbitrators else SUICIDE_3
 
 
 # The network between the nodes.
@@ -289,8 +303,11 @@ BEAT_TRIPS = 4
 REPEAT_SECONDS = 1.0
 
 
-def links(facts: Facts) -> Finding:
-    """Nodes may be 250 ms apart. The agent's timers must leave room for that, and for one lost packet."""
+def check_links(facts: Facts) -> Finding:
+    """Check the links to the other nodes.
+
+    Nodes may be 250 ms apart. The agent's timers must leave room for that, and for one lost packet.
+    """
     agent = facts.agent
     found = facts.links
     if agent is None or found is None:
@@ -300,13 +317,15 @@ def links(facts: Facts) -> Finding:
     said = "; ".join(map(str, found.measured))
     if any(link.round_trip is None for link in found.measured):
         return warn(f"{said}: the agent's port is not reached there", "osvc-ha status  # names a broken link; check the VPN and firewalls")
-    for node, mtu in sorted(found.too_large.items()):
+    if found.too_large:
+        node, mtu = min(found.too_large.items())
         fix = "ip link set dev <VPN device> mtu 1280  # on every node, and in the VPN's configuration"
         return warn(f"packets of {mtu} bytes do not reach {node}, although the route's MTU allows them, so replication hangs", fix)
     longest = max(link.round_trip or 0.0 for link in found.measured)
-    for name, beat in sorted(agent.heartbeats.items()) if longest > 1000 * NEAR else ():
+    is_far = longest > 1000 * NEAR
+    for name, beat in sorted(agent.heartbeats.items()):
         least = ceil(2 * beat.interval + REPEAT_SECONDS + BEAT_TRIPS * longest / 1000)
-        if beat.timeout < least:
+        if is_far and beat.timeout < least:
             change = change_by_om(list_words(agent.kind, "cluster_set", f"{name}.timeout={least}s"), shared=True)
             return advise(f"{said}: with {name}.timeout={beat.timeout:g}s a few lost packets make a peer look dead", change)
     if longest > FARTHEST_MS:

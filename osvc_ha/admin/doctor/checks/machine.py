@@ -19,17 +19,17 @@ NUMBER = re.compile(r"(?:version |Version: |v=)v?(\d+)\.(\d+)")
 WORSE = (Verdict.OK, Verdict.UNKNOWN, Verdict.WARN, Verdict.FAIL)
 
 
-def of_program(system: str, program: ProgramKeyword) -> Check:
+def make_program_check(system: str, program: ProgramKeyword) -> Check:
     """Return the row of a program. If its version is right, the row shows the finding of the system with the same name."""
 
     def judge(facts: Facts) -> Finding:
-        found = _versions(facts, system, program)
+        found = _check_versions(facts, system, program)
         return facts.own.get(program.row, found) if found.verdict is Verdict.OK else found
 
     return Check(program.row, judge)
 
 
-def of_system(system: str) -> Check:
+def make_system_check(system: str) -> Check:
     """Return the row of a system without a program of the same name."""
 
     def judge(facts: Facts) -> Finding:
@@ -40,36 +40,36 @@ def of_system(system: str) -> Check:
     return Check(system, judge)
 
 
-def others(facts: Facts) -> Finding:
-    """Return the programs without a row of their own. Any version will do."""
-    missing = sorted(
-        {program.name for usual in facts.rowless for program in facts.programs.get(usual, ()) if program.launched and not program.said}
-    )
+def check_other_programs(facts: Facts) -> Finding:
+    """Check that the programs without a row of their own are installed. Any version will do."""
+    programs = (program for usual in facts.rowless for program in facts.programs.get(usual, ()))
+    missing = sorted({program.name for program in programs if program.launched and not program.said})
     if missing:
         return fail(f"not installed, but a service here needs it: {', '.join(missing)}", f"type {missing[0]}  # after its installation")
     return ok("none is missing")
 
 
-def accounts(facts: Facts) -> Finding:
-    """A server cannot start without its account."""
-    if missing := facts.missing_accounts:
+def check_accounts(facts: Facts) -> Finding:
+    """Check that the servers' accounts exist. A server cannot start without its account."""
+    missing = facts.missing_accounts
+    if missing:
         commands = "; ".join(f"useradd --system {shlex.quote(user)}" for user in missing)
         return fail(f"there is no account {', '.join(missing)}", f"{commands}  # with the same uid on every node")
     return ok("none is missing")
 
 
-def _versions(facts: Facts, system: str, program: ProgramKeyword) -> Finding:
+def _check_versions(facts: Facts, system: str, program: ProgramKeyword) -> Finding:
     """Return the worst finding of the programs in use, or their versions if all are right."""
     if system in facts.untold:
         return unknown(facts.untold[system])
-    found = [_version(other, program) for other in facts.programs.get(program.usual, ())]
+    found = [_check_version(other, program) for other in facts.programs.get(program.usual, ())]
     if not found:
         return unknown("not asked")
     worst = max(found, key=lambda finding: WORSE.index(finding.verdict))
     return worst if worst.verdict is not Verdict.OK else ok("; ".join(finding.found for finding in found))
 
 
-def _version(found: Program, program: ProgramKeyword) -> Finding:
+def _check_version(found: Program, program: ProgramKeyword) -> Finding:
     named = "" if found.name == program.usual else f"{found.name}: "
     fix = f"apt-get install {program.package}"
     if not found.said and found.launched:
@@ -98,15 +98,18 @@ HUGE_PAGES = "transparent_hugepage"
 DAEMONS = ("om", "python", "opensvc")
 
 
-def listeners(facts: Facts) -> Finding:
-    """HAProxy cannot bind a port that another program uses on the same address or on all. Then it does not start at all."""
+def check_listener_ports(facts: Facts) -> Finding:
+    """Check that the listeners' ports are free.
+
+    HAProxy cannot bind a port that another program uses on the same address or on all. Then it does not start at all.
+    """
     if facts.agent is None or facts.sockets is None:
         return unknown(facts.silence or "cannot read which ports are in use")
     if "haproxy" in facts.untold:
         return unknown(facts.untold["haproxy"])
     taken = []
     for name, port in sorted(facts.agent.listeners.items()):
-        holder = _holder(facts, port)
+        holder = _find_holder(facts, port)
         if holder is not None:
             taken.append(f"port {port} of {name} is used by {holder.program or 'another program'} on {holder.address}")
     if taken:
@@ -114,8 +117,8 @@ def listeners(facts: Facts) -> Finding:
     return ok(f"{len(facts.agent.listeners)} listeners, no port conflict")
 
 
-def agent_ports(facts: Facts) -> Finding:
-    """The agent's daemon must have its heartbeat (10000) and listener ports. A multicast heartbeat uses UDP."""
+def check_agent_ports(facts: Facts) -> Finding:
+    """Check that the agent's daemon has its heartbeat (10000) and listener ports. A multicast heartbeat uses UDP."""
     if facts.agent is None or facts.sockets is None:
         return unknown(facts.silence or "cannot read which ports are in use")
     for name, port in sorted(facts.agent.ports.items()):
@@ -132,7 +135,7 @@ def agent_ports(facts: Facts) -> Finding:
     return ok(", ".join(f"{name} {port}" for name, port in sorted(facts.agent.ports.items())) or "none told")
 
 
-def files(facts: Facts) -> Finding:
+def check_open_files(facts: Facts) -> Finding:
     """Check the limit of open files.
 
     Resources inherit the limits of the agent's daemon. Redis needs 10032 files, and HAProxy lowers maxconn to what is possible.
@@ -152,60 +155,70 @@ def files(facts: Facts) -> Finding:
     return ok(f"limit of {facts.files} open files")
 
 
-def secrets(facts: Facts) -> Finding:
-    """Password files need mode 0600 (docs/systems/redis.md), and only their owner may change the files that name them."""
-    for pooled in facts.kept:
-        if pooled.secret and pooled.open:
-            return fail(f"{pooled.path}: mode {pooled.mode:04o} lets other users than its owner use it", f"chmod go-rwx {pooled.path}")
-        if pooled.mode & 0o002:
-            return fail(f"{pooled.path}: mode {pooled.mode:04o} lets every user change it", f"chmod o-w {pooled.path}")
+def check_secret_files(facts: Facts) -> Finding:
+    """Check the modes of the files with secrets.
+
+    Password files need mode 0600 (docs/systems/redis.md), and only their owner may change the files that name them.
+    """
+    for file in facts.kept:
+        if file.secret and file.open:
+            return fail(f"{file.path}: mode {file.mode:04o} lets other users than its owner use it", f"chmod go-rwx {file.path}")
+        if file.mode & 0o002:
+            return fail(f"{file.path}: mode {file.mode:04o} lets every user change it", f"chmod o-w {file.path}")
     reported = f"{len(facts.kept)} files, not accessible to others" if facts.kept else "none here"
     return unknown(f"{reported}; {'; '.join(facts.untold.values())}") if facts.untold else ok(reported)
 
 
-def kernel(facts: Facts) -> Finding:
+def check_kernel(facts: Facts) -> Finding:
     """Check the kernel's settings.
 
     redis-server warns of the same at its start: somaxconn below tcp-backlog, vm.overcommit_memory not 1, huge pages `always`.
     """
-    backlog, overcommit, pages = (facts.sysctls.get(name) for name in (SOMAXCONN, OVERCOMMIT, HUGE_PAGES))
+    backlog = facts.sysctls.get(SOMAXCONN)
+    overcommit = facts.sysctls.get(OVERCOMMIT)
+    pages = facts.sysctls.get(HUGE_PAGES)
     if backlog is None and overcommit is None and pages is None:
         return unknown("/proc/sys cannot be read")
     found = []
     if overcommit is not None and overcommit != "1":
-        found.append(_sysctl("vm.overcommit_memory", overcommit, "1", "Redis may fail to save, or to synchronise a replica"))
+        found.append(_advise_sysctl("vm.overcommit_memory", overcommit, "1", "Redis may fail to save, or to synchronise a replica"))
     if backlog is not None and backlog.isdecimal() and int(backlog) < BACKLOG:
-        found.append(_sysctl("net.core.somaxconn", backlog, "4096", "bursts of new clients are refused"))
-    found.append(_huge_pages(facts, pages) if pages is not None else ok("somaxconn and overcommit_memory suit Redis"))
+        found.append(_advise_sysctl("net.core.somaxconn", backlog, "4096", "bursts of new clients are refused"))
+    found.append(_check_huge_pages(facts, pages) if pages is not None else ok("somaxconn and overcommit_memory suit Redis"))
     return replace(found[0], changes=tuple(change for finding in found for change in finding.changes))
 
 
-def _sysctl(name: str, value: str, wanted: str, harm: str) -> Finding:
+def _advise_sysctl(name: str, value: str, wanted: str, harm: str) -> Finding:
     command = f"sysctl -w {name}={wanted}"
     return warn(f"{name}={value}: {harm}", command, Change(command, f"/etc/sysctl.d/60-osvc-ha-{name}.conf", f"{name} = {wanted}\n"))
 
 
-def _pages(found: str, wanted: str) -> Finding:
+def _advise_huge_pages(found: str, wanted: str) -> Finding:
     file = "/sys/kernel/mm/transparent_hugepage/enabled"
     command = f"echo {wanted} > {file}"
     return warn(found, command, Change(command, "/etc/tmpfiles.d/osvc-ha-huge-pages.conf", f"w {file} - - - - {wanted}\n"))
 
 
-def _huge_pages(facts: Facts, pages: str) -> Finding:
-    """MongoDB 8.0 and later needs huge pages, earlier versions need them off (its manual). Redis disables them for itself if it can."""
+def _check_huge_pages(facts: Facts, pages: str) -> Finding:
+    """Check the setting of transparent huge pages.
+
+    MongoDB 8.0 and later needs huge pages, earlier versions need them off (its manual). Redis disables them for itself if it can.
+    """
     found = [NUMBER.search(program.said) for program in facts.programs.get("mongod", ()) if program.launched]
     versions = [(int(match[1]), int(match[2])) for match in found if match]
     if versions and min(versions) >= HUGE_PAGES_FROM:
         if "[always]" in pages:
             return ok("somaxconn, overcommit_memory and huge pages suit MongoDB and Redis")
-        return _pages(f"transparent huge pages are off, which slows MongoDB {versions[0][0]} down", "always")
+        return _advise_huge_pages(f"transparent huge pages are off, which slows MongoDB {versions[0][0]} down", "always")
     if "[always]" in pages:
         who = "MongoDB before 8.0 and Redis" if versions else "Redis"
-        return _pages(f"transparent huge pages are always on, which costs {who} latency and memory at each save", "madvise")
-    return ok("somaxconn, overcommit_memory and huge pages suit Redis" + (" and MongoDB" if versions else ""))
+        return _advise_huge_pages(f"transparent huge pages are always on, which costs {who} latency and memory at each save", "madvise")
+    who = "Redis and MongoDB" if versions else "Redis"
+    return ok(f"somaxconn, overcommit_memory and huge pages suit {who}")
 
 
-def _holder(facts: Facts, port: int) -> Optional[Socket]:
+def _find_holder(facts: Facts, port: int) -> Optional[Socket]:
+    """Return the socket of another program that keeps HAProxy from binding a port."""
     every = {"*", "0.0.0.0", "::"}
     # The kernel cuts process names at 15 characters.
     ours = {"haproxy", *(PurePath(program.name).name[:15] for program in facts.programs.get("haproxy", ()))}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Tuple
+from typing import List, NamedTuple, Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.install.state import BROKEN, EVENTS, HOOK, STABLE
@@ -14,17 +14,28 @@ STALE = 150.0
 INSTALL = "osvc-ha install"
 
 
-def installed(facts: Facts) -> Finding:
+class Missing(NamedTuple):
+    """A resource that the instances on some nodes lack. kind: its type."""
+
+    path: str
+    rid: str
+    kind: str
+    nodes: Tuple[str, ...]
+
+
+def check_installation(facts: Facts) -> Finding:
     """Check the installation. `osvc-ha install` links hooks, templates and drivers (docs/install.md)."""
     if facts.to_install:
         first = facts.to_install[0]
         more = len(facts.to_install) - 1
-        return fail(first + (f", and {more} more" if more else ""), INSTALL)
+        return fail(f"{first}, and {more} more" if more else first, INSTALL)
     return ok(f"{STABLE} matches this version")
 
 
-def drivers(facts: Facts) -> Finding:
-    """Agent 2.1 silently drops a resource whose driver cannot be imported (builder.py, `except Exception: return`).
+def check_drivers(facts: Facts) -> Finding:
+    """Check that agent 2.1 can load our drivers.
+
+    Agent 2.1 silently drops a resource whose driver cannot be imported (builder.py, `except Exception: return`).
 
     The import is tested on this node. On other nodes, a resource that is missing in its instance shows the problem.
     """
@@ -32,17 +43,19 @@ def drivers(facts: Facts) -> Finding:
     if agent is None:
         return unknown(facts.silence)
     if agent.kind != "2.1":
-        return _left_by_2(agent)
+        return _check_drivers_left_by_2(agent)
     broken = [f"{name}: {error}" for name, error in (facts.drivers or {}).items() if error]
-    missing = _missing(agent)
+    missing = _find_missing_resources(agent)
     if missing:
         said = [
             f"{rid} of {path} is missing on {', '.join(nodes)}: the agent there cannot load the driver {kind}"
             for path, rid, kind, nodes in missing
         ]
-        where = sorted({name for *_, nodes in missing for name in nodes} | ({agent.local} if broken else set()))
-        again = f"om {','.join(dict.fromkeys(path for path, *_ in missing))} print status --refresh"
-        return fail("; ".join((*broken, *said)), f"{INSTALL} && {again}  # on {', '.join(where)}")
+        where = {name for resource in missing for name in resource.nodes}
+        if broken:
+            where.add(agent.local)
+        again = f"om {','.join(dict.fromkeys(resource.path for resource in missing))} print status --refresh"
+        return fail("; ".join((*broken, *said)), f"{INSTALL} && {again}  # on {', '.join(sorted(where))}")
     if broken:
         return fail("; ".join(broken), INSTALL)
     if facts.drivers is None:
@@ -52,16 +65,18 @@ def drivers(facts: Facts) -> Finding:
     return ok(f"agent 2.1's Python can import all {len(facts.drivers)}") if facts.drivers else ok("this version has none")
 
 
-def _missing(agent: AgentFacts) -> Tuple[Tuple[str, str, str, Tuple[str, ...]], ...]:
-    """(service, resource, type, nodes whose instance lacks the resource)."""
+def _find_missing_resources(agent: AgentFacts) -> List[Missing]:
     found = []
     for path, rids in agent.native.items():
         there = {name: instances[path] for name, instances in sorted(agent.resources.items()) if path in instances}
-        found += [(path, rid, kind, tuple(name for name, has in there.items() if rid not in has)) for rid, kind in rids.items()]
-    return tuple(pair for pair in found if pair[3])
+        for rid, kind in rids.items():
+            nodes = tuple(name for name, has in there.items() if rid not in has)
+            if nodes:
+                found.append(Missing(path, rid, kind, nodes))
+    return found
 
 
-def _left_by_2(agent: AgentFacts) -> Finding:
+def _check_drivers_left_by_2(agent: AgentFacts) -> Finding:
     """Find a service created for 2.1, on a node that now has agent 3: it silently runs without these resources."""
     left = [f"{rid} of {path}" for path, rids in agent.native.items() for rid in rids]
     if left:
@@ -70,8 +85,11 @@ def _left_by_2(agent: AgentFacts) -> Finding:
     return ok("not needed: agent 3 runs commands")
 
 
-def packages(facts: Facts) -> Finding:
-    """Some systems need extra packages (setup.cfg), and are undef without them. docs/drivers.md."""
+def check_packages(facts: Facts) -> Finding:
+    """Check the Python packages of the systems in use.
+
+    Some systems need extra packages (setup.cfg), and are undef without them. docs/drivers.md.
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     missing = {name: absent for name, absent in facts.absent.items() if name in facts.agent.systems}
@@ -81,14 +99,17 @@ def packages(facts: Facts) -> Finding:
     return ok("all packages for the systems in use are installed")
 
 
-def everywhere(facts: Facts) -> Finding:
-    """A node without osvc_ha silently runs none of it. On 2.1 the instance is n/a there, and a start succeeds."""
+def check_versions(facts: Facts) -> Finding:
+    """Check that each node has this version of osvc_ha.
+
+    A node without osvc_ha silently runs none of it. On 2.1 the instance is n/a there, and a start succeeds.
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     labels = {name: facts.agent.nodes[name].label for name in facts.agent.members if name in facts.agent.nodes}
     absent = [name for name, label in labels.items() if not label]
     broken = [name for name, label in labels.items() if label == BROKEN]
-    other = [f"{name} {label}" for name, label in labels.items() if label and _code(label) != _code(facts.version)]
+    other = [f"{name} {label}" for name, label in labels.items() if label and _extract_commit(label) != _extract_commit(facts.version)]
     silent = [name for name in facts.agent.members if name not in labels]
     if absent:
         return fail(f"not installed on {', '.join(absent)}", f"{INSTALL}  # on {', '.join(absent)}")
@@ -103,12 +124,12 @@ def everywhere(facts: Facts) -> Finding:
     return ok(f"{facts.version} on {', '.join(labels)}")
 
 
-def _code(version: str) -> str:
+def _extract_commit(version: str) -> str:
     """Return the part of a version that names the code. The numbers in front may differ between an archive and a clone of one commit."""
     return version.rpartition("+")[2]
 
 
-def hook(facts: Facts) -> Finding:
+def check_hook(facts: Facts) -> Finding:
     """Check the hook that wakes the followers. Both agents separate events by spaces; with a comma an event never matches."""
     if facts.agent is None:
         return unknown(facts.silence)
@@ -120,7 +141,7 @@ def hook(facts: Facts) -> Finding:
     return ok(f"[{HOOK}] wakes the followers")
 
 
-def watcher(facts: Facts) -> Finding:
+def check_follower(facts: Facts) -> Finding:
     """Check that a follower runs.
 
     Without a follower, this node's HAProxy does not learn of placement changes. The follower records each check (docs/watch.md).
@@ -130,15 +151,16 @@ def watcher(facts: Facts) -> Finding:
     dead = [watcher for watcher in facts.watchers if not watcher.alive]
     late = [watcher for watcher in facts.watchers if watcher.alive and watcher.looked_at and facts.now - watcher.looked_at > STALE]
     if dead:
-        return fail(
-            f"{dead[0].path}: process {dead[0].pid} has died", "om '**' print status" if _kind(facts) == "2.1" else "om '**' instance ls"
-        )
+        fix = "om '**' print status" if _guess_agent_kind(facts) == "2.1" else "om '**' instance ls"
+        return fail(f"{dead[0].path}: process {dead[0].pid} has died", fix)
     if late:
         return fail(f"{late[0].path}: last checked {facts.now - late[0].looked_at:.0f} s ago", f"kill {late[0].pid}  # OpenSVC restarts it")
     if not facts.watchers:
         if facts.agent is not None and "follow" in facts.agent.systems:
             return fail("a service here has a follower, but it is not running", "om mon")
-        return warn("not running on this node", f"om l4 create --config {STABLE}/service_templates/{_kind(facts)}/l4-ingress.conf")
+        return warn(
+            "not running on this node", f"om l4 create --config {STABLE}/service_templates/{_guess_agent_kind(facts)}/l4-ingress.conf"
+        )
     trouble = [line for watcher in facts.watchers for line in watcher.trouble]
     young = [watcher for watcher in facts.watchers if not watcher.looked_at]
     if young:
@@ -148,5 +170,5 @@ def watcher(facts: Facts) -> Finding:
     return ok(f"{len(facts.watchers)} running, last check {max(facts.now - watcher.looked_at for watcher in facts.watchers):.0f} s ago")
 
 
-def _kind(facts: Facts) -> str:
+def _guess_agent_kind(facts: Facts) -> str:
     return facts.agent.kind if facts.agent else "3"

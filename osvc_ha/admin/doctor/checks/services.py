@@ -16,34 +16,36 @@ from osvc_ha.plugins.findings import Change, Finding, advise, change_by_om, fail
 LATE_SECONDS = 3900
 
 
-def own_name(facts: Facts) -> Finding:
+def check_own_name(facts: Facts) -> Finding:
     """Check the node's own name.
 
     Debian's installer maps a machine's name to 127.0.1.1. Agent 3 then sends its heartbeats from there (daemon/hb/hbucast/hbtx.go).
     """
-    line, fix = facts.own_name
-    if not line:
+    if facts.own_name is None or not facts.own_name[0]:
         return ok("resolves to an address that the other nodes can reach, or is not in /etc/hosts")
+    line, fix = facts.own_name
     if facts.agent is None or facts.agent.kind == "3":
         return fail(f"/etc/hosts has `{line}`: agent 3's heartbeats do not reach the other nodes", fix)
     return ok(f"/etc/hosts has `{line}`, which is no problem for agent 2.1")
 
 
-def taken(facts: Facts) -> Finding:
+def check_server_ports(facts: Facts) -> Finding:
     """Check that no systemd unit has our ports.
 
     Debian's packages start their servers after the installation and at each boot. The service's own server then cannot start.
     """
+    if not facts.taken:
+        return ok("no systemd unit uses a port of our servers")
     wanted = [port for port in facts.taken if port.service]
-    for claim in wanted or facts.taken:
-        said = f"port {claim.port} of {claim.server}{f' in {claim.service}' if claim.service else ''} is used by {claim.who}"
-        fix = claim.way_out.partition("free it: ")[2] or claim.way_out
-        return fail(said, fix) if claim.service else warn(f"{said}: a service could not use it", fix)
-    return ok("no systemd unit uses a port of our servers")
+    claim = wanted[0] if wanted else facts.taken[0]
+    fix = claim.way_out.partition("free it: ")[2] or claim.way_out
+    if claim.service:
+        return fail(f"port {claim.port} of {claim.server} in {claim.service} is used by {claim.who}", fix)
+    return warn(f"port {claim.port} of {claim.server} is used by {claim.who}: a service could not use it", fix)
 
 
-def strangers(facts: Facts) -> Finding:
-    """This node's servers are asked without a login, at the node's own address."""
+def check_strangers(facts: Facts) -> Finding:
+    """Check that no server answers without a login. This node's servers are asked without a login, at the node's own address."""
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.open_ports:
@@ -52,7 +54,7 @@ def strangers(facts: Facts) -> Finding:
     return ok(f"{said}; not asked: {', '.join(facts.unasked)}" if facts.unasked else said)
 
 
-def node_ports(facts: Facts) -> Finding:
+def check_node_ports(facts: Facts) -> Finding:
     """Check that only the nodes reach the stores' members, and the ports that containers publish for the ingress."""
     if facts.agent is None:
         return unknown(facts.silence)
@@ -84,8 +86,8 @@ def check_fencing(facts: Facts) -> Finding:
     return advise(said, *(change_by_om(words, shared=True) for words in commands))
 
 
-def labels(facts: Facts) -> Finding:
-    """Return the mistakes from `osvc-ha labels` that prevent a listener, or take a service's port."""
+def check_labels(facts: Facts) -> Finding:
+    """Check that no mistake from `osvc-ha labels` prevents a listener, or takes a service's port."""
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.labels:
@@ -99,7 +101,7 @@ def labels(facts: Facts) -> Finding:
     return ok(f"{len(facts.agent.listeners)} listeners, no mistakes")
 
 
-def env(facts: Facts) -> Finding:
+def check_env_values(facts: Facts) -> Finding:
     """Check that each value of [env] is used: both agents accept any name with --env."""
     if facts.agent is None:
         return unknown(facts.silence)
@@ -110,22 +112,20 @@ def env(facts: Facts) -> Finding:
     return ok("no service with a resource of osvc_ha has an unused value")
 
 
-def backups(facts: Facts) -> Finding:
+def check_backups(facts: Facts) -> Finding:
     """Judge the backups as in the status of each service. A service without backups is its owner's choice."""
     if facts.agent is None:
         return unknown(facts.silence)
-    for verdict in facts.backups:
-        if verdict.warnings():
-            said = "; ".join(f"{each.path}: {line}" for each in facts.backups for line in each.warnings())
-            # Each warning ends with its command.
-            return warn(said, verdict.warnings()[0].split("`")[-2])
-    return ok(
-        "; ".join(f"{verdict.path}: {name} {value}" for verdict in facts.backups for name, value in verdict.facts())
-        or "none is recorded here"
-    )
+    warnings = [(verdict.path, line) for verdict in facts.backups for line in verdict.warnings()]
+    if warnings:
+        # Each warning ends with its command.
+        _, first = warnings[0]
+        return warn("; ".join(f"{path}: {line}" for path, line in warnings), first.split("`")[-2])
+    said = "; ".join(f"{verdict.path}: {name} {value}" for verdict in facts.backups for name, value in verdict.facts())
+    return ok(said or "none is recorded here")
 
 
-def schedules(facts: Facts) -> Finding:
+def check_schedules(facts: Facts) -> Finding:
     """Check that the agent's next status check, backup and verification of each service is when its schedule says."""
     if facts.agent is None or facts.runs is None:
         return unknown(facts.silence or "the agent does not list its schedules")
@@ -141,7 +141,7 @@ def schedules(facts: Facts) -> Finding:
     return advise(f"{'; '.join(waits)}; agent 3 skips week 53 unless a schedule names it", *changes)
 
 
-def podman(facts: Facts) -> Finding:
+def check_podman(facts: Facts) -> Finding:
     """Check that the agent can read Podman's output.
 
     Agent 3 expects one object from `podman container inspect --format '{{json .}}'` (rescontainerocibase/executor_args.go).
@@ -152,6 +152,8 @@ def podman(facts: Facts) -> Finding:
         return ok("the agent can read its output, or Podman is not installed")
     if not facts.agent.podman and facts.agent.services:
         return ok("the agent cannot read this version's `inspect`, but no service here uses Podman")
-    who = f", as {', '.join(facts.agent.podman)} {'does' if len(facts.agent.podman) == 1 else 'do'}" if facts.agent.podman else ""
+    users = facts.agent.podman
+    verb = "does" if len(users) == 1 else "do"
+    who = f", as {', '.join(users)} {verb}" if users else ""
     said = f"agent 3 cannot read this version's `inspect`: a Podman container{who} would run but always look down"
     return fail(said, "use Docker (type=docker), or the wrapper in docs/doctor.md, Podman")

@@ -85,7 +85,7 @@ def listener(certificate: ssl.SSLContext, request: pytest.FixtureRequest) -> Ite
 def test_the_date_of_a_refusal_bounds_a_clock_on_both_sides(listener: int, ahead: float, host: Host) -> None:
     """To a second, which is what a Date tells, and the time that the answer took."""
     began = time.time()
-    bounds = network.clock_of_v3("127.0.0.1", listener, host)
+    bounds = network.read_clock_of_v3("127.0.0.1", listener, host)
     took = time.time() - began
     assert bounds is not None
     assert bounds[0] <= ahead <= bounds[1] <= bounds[0] + 1.0 + took
@@ -103,7 +103,7 @@ def test_nothing_of_the_environment_stands_between(listener: int, host: Host, mo
         with warnings.catch_warnings(record=True) as seen:
             warnings.simplefilter("always")
             before = list(warnings.filters)
-            assert network.clock_of_v3("127.0.0.1", listener, host) is not None
+            assert network.read_clock_of_v3("127.0.0.1", listener, host) is not None
             assert warnings.filters == before
     assert seen == []
 
@@ -114,7 +114,7 @@ def test_an_answer_without_an_end_is_given_up(listener: int, host: Host, monkeyp
     """In all, though each line comes in time."""
     monkeypatch.setattr(network, "SECONDS", 1.0)
     began = time.monotonic()
-    assert network.clock_of_v3("127.0.0.1", listener, host) is None
+    assert network.read_clock_of_v3("127.0.0.1", listener, host) is None
     assert time.monotonic() - began >= 0.9
 
 
@@ -122,7 +122,7 @@ def test_a_peer_that_does_not_answer_has_no_clock(host: Host) -> None:
     """Refused: not known, and no error."""
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        assert network.clock_of_v3("127.0.0.1", closed.getsockname()[1], host) is None
+        assert network.read_clock_of_v3("127.0.0.1", closed.getsockname()[1], host) is None
 
 
 def v2(answer: dict[str, Any]) -> tuple[FakeHost, list[Any]]:
@@ -141,7 +141,7 @@ def v2(answer: dict[str, Any]) -> tuple[FakeHost, list[Any]]:
 def test_agent_2_1_passes_the_question_on() -> None:
     """The peer stamped its answer between our question and our reading of it; of no service it is asked."""
     host, asked = v2({"nodes": {"n2": {"status": 0, "data": {"timestamp": 1_000_060.0, "services": {}}}}, "status": 0})
-    assert network.clock_of_v2("n2", DOOR, host) == (59.5, 60.0)
+    assert network.read_clock_of_v2("n2", DOOR, host) == (59.5, 60.0)
     assert [(one["action"], one["node"], one["options"]) for one in asked] == [("daemon_stats", "n2", {"namespace": "-"})]
 
 
@@ -158,9 +158,9 @@ def test_agent_2_1_passes_the_question_on() -> None:
 )
 def test_a_peer_that_agent_2_1_cannot_reach_has_no_clock(answer: dict[str, Any]) -> None:
     """As the daemon says it, or in any other shape: not known, and no error."""
-    assert network.clock_of_v2("n2", DOOR, v2(answer)[0]) is None
+    assert network.read_clock_of_v2("n2", DOOR, v2(answer)[0]) is None
 
 
 def test_an_agent_2_1_that_is_silent_knows_no_clock() -> None:
     """Not known, and no error."""
-    assert network.clock_of_v2("n2", DOOR, FakeHost()) is None
+    assert network.read_clock_of_v2("n2", DOOR, FakeHost()) is None

@@ -40,7 +40,7 @@ def test_who_listens_is_told_with_address_and_program(host: Host) -> None:
         for one in (four, six, every):
             one.listen()
         ports = {one.getsockname()[1]: where for one, where in ((four, "127.0.0.9"), (six, "::1"), (every, "*"))}
-        found = {one.port: one for one in gather._listening() if one.port in ports}
+        found = {one.port: one for one in gather._list_listening_sockets() if one.port in ports}
     assert {port: one.address for port, one in found.items()} == ports
     assert {one.program for one in found.values()} == {Path("/proc/self/comm").read_text().strip()}
 
@@ -49,7 +49,7 @@ def test_a_living_follower_is_known(run_dir: Path, host: Host) -> None:
     """With the time of its last look and what it complains of, as a follower writes it."""
     systems = {"haproxy": Health(Status.UP), "dns": Health(Status.DOWN), "redis": Health(Status.WARN, ("no majority",))}
     run_dir.write_text(render_seen(Seen(os.getpid(), 12.5, "", systems)))
-    (found,) = gather._watchers(host)
+    (found,) = gather._read_followers(host)
     assert (found.pid, found.alive, found.looked_at) == (os.getpid(), True, 12.5)
     assert found.trouble == ("redis: no majority",)
 
@@ -59,9 +59,9 @@ def test_a_follower_that_died_is_known(run_dir: Path, host: Host) -> None:
     child = subprocess.Popen([sys.executable, "-c", ""])
     child.wait()
     run_dir.write_text(render_seen(Seen(child.pid, 1.0)))
-    assert [one.alive for one in gather._watchers(host)] == [False]
+    assert [one.alive for one in gather._read_followers(host)] == [False]
     run_dir.write_text('{"pid": 1, "loo')
-    assert [one.alive for one in gather._watchers(host)] == [False]
+    assert [one.alive for one in gather._read_followers(host)] == [False]
 
 
 def test_secrets_are_found_where_keywords_say(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, host: Host) -> None:
@@ -82,7 +82,7 @@ def test_secrets_are_found_where_keywords_say(tmp_path: Path, monkeypatch: pytes
     haproxy = {"credentials_dir": str(tmp_path / "credentials"), "bind": "10.0.0.1, 10.0.0.2", "haproxy": "/bin/false"}
     used = Used(keywords, {"haproxy": (haproxy,), "mongo": ({"password_file": str(tmp_path / "other"), "username": "x"},)})
     facts = Facts(agent=AgentFacts("3", "n1", (), {}, secret_files=(str(tmp_path / "key"),)))
-    found = gather._of_used(facts, used, host)
+    found = gather._add_used_facts(facts, used, host)
     assert {Path(one.path).name: (one.mode, one.open, one.secret) for one in found.kept} == {
         "settings.yaml": (0o644, True, False),
         "redis": (0o600, False, True),
@@ -100,7 +100,7 @@ def test_the_programs_that_services_run_say_their_versions(host: Host, tmp_path:
     program.chmod(0o755)
     haproxies = ({"haproxy": str(program)}, {"haproxy": "/bin/false"}, {"haproxy": str(program)}, {"haproxy": "/nowhere/haproxy"})
     contained = {"launch": "false", "redis_server": "/in/the/image", "redis_sentinel": "/in/the/image"}
-    found = gather._programs(Used({"redis": {"redis_server": "/nowhere/redis"}}, {"haproxy": haproxies, "redis": (contained,)}), host)
+    found = gather._read_programs(Used({"redis": {"redis_server": "/nowhere/redis"}}, {"haproxy": haproxies, "redis": (contained,)}), host)
     assert found["haproxy"] == (
         Program(str(program), "HAProxy version 2.6.12-1", True),
         Program("/bin/false", "", True),
@@ -124,7 +124,7 @@ def test_sockets_that_cannot_be_read_are_not_called_free(host: Host, monkeypatch
     """Without /proc/net/tcp nobody knows which ports are taken."""
     monkeypatch.setattr("psutil.PROCFS_PATH", str(tmp_path))
     with pytest.raises(ObserveError, match="/net/tcp"):
-        gather._listening()
+        gather._list_listening_sockets()
 
 
 def test_only_a_server_on_the_node_needs_an_account_there():

@@ -163,6 +163,6 @@ def test_an_instance_that_was_not_looked_at_since_is_not_judged(v2: AgentFacts, 
 def test_the_limit_on_files_is_read() -> None:
     """The hard one, which a child may raise its own to."""
     text = "Limit   Soft Limit  Hard Limit  Units\nMax open files            1024                 20000                files     \n"
-    assert parsing.hard_limit(text) == 20000
-    assert parsing.hard_limit("Max open files            1024                 unlimited            files\n") == 1 << 30
-    assert parsing.hard_limit("") is None
+    assert parsing.parse_hard_limit(text) == 20000
+    assert parsing.parse_hard_limit("Max open files            1024                 unlimited            files\n") == 1 << 30
+    assert parsing.parse_hard_limit("") is None

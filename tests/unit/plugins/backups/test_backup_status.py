@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.admin.doctor.backups import verdicts
-from osvc_ha.admin.doctor.checks.services import backups as doctor
+from osvc_ha.admin.doctor.backups import judge_backups
+from osvc_ha.admin.doctor.checks.services import check_backups as doctor
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.doctor.unused import unused_values
 from osvc_ha.admin.doctor.used import used_here
@@ -95,7 +95,7 @@ def test_status_and_doctor_name_a_backup_that_was_killed(name, tmp_path):
     assert health().status is Status.UP and "it was killed" in health().lines[0] and health(Status.DOWN) == Health(Status.DOWN)
 
     used = used_here(cluster, lambda path, rid: cluster.object(path).config[rid], {})
-    facts = Facts(AgentFacts("3", "n1", (), {}), backups=tuple(verdicts(cluster, used.services, host)))
+    facts = Facts(AgentFacts("3", "n1", (), {}), backups=tuple(judge_backups(cluster, used.services, host)))
     assert "it was killed" in doctor(facts).found and doctor(facts).fix == f"osvc-ha backup {PATH}"
     assert doctor(replace(facts, backups=(judged(),))).found == f"{PATH}: last good backup 5 h ago, /b/7.rdb on n1"
     history.forget(system, config, host)

@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 
-from osvc_ha.admin.doctor.checks.services import node_ports
+from osvc_ha.admin.doctor.checks.services import check_node_ports
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.doctor.node_ports import read_node_ports
 from osvc_ha.cluster.types import Cluster, Node, Object
@@ -29,7 +29,7 @@ def make_desired(cluster, verb=Verb.PROVISION, engine="docker"):
 
 
 def ask_doctor(cluster, agent="3"):
-    return node_ports(Facts(AgentFacts(agent, "n1", (), {}), node_ports=read_node_ports(cluster, Host())))
+    return check_node_ports(Facts(AgentFacts(agent, "n1", (), {}), node_ports=read_node_ports(cluster, Host())))
 
 
 @pytest.mark.parametrize(
