@@ -99,7 +99,7 @@ def _act(target: Target, given: Mapping[str, Any], here: bool, meant_for: str, s
             say(f"{command.name} on {node}")
         if node == cluster.local:
             return action.here(target.config, cluster, TimedHost(seconds), yes, **{**own, **changed})
-        reported = targets.ask_node(target, node, **changed, yes=yes, here=True, meant_for=node)
+        reported = targets.collect_command(target, node, **changed, yes=yes, here=True, meant_for=node)
         return Result(reported, reported["messages"])
 
     return action.across(target.config, cluster, on_node, yes, **own) if action.across and not here else on_node(cluster.local, yes)

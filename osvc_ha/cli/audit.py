@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, Optional
+from typing import Dict, NamedTuple, Optional, Tuple
 
 import click
 
@@ -17,21 +17,29 @@ from osvc_ha.admin.audit.page import render_page
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Peer, answerable
+from osvc_ha.machine.ssh import split_via
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError, UnsafePlan
 from osvc_ha.plugins.terminal import options, shape, targets
 
 SECONDS = 60
 
 
+class Present(NamedTuple):
+    """Holds what a node has found. lacks: what its services need, and it has not. memory: None if it was not asked."""
+
+    lacks: Tuple[str, ...]
+    memory: Optional[Dict[str, int]]
+
+
 @click.command()
 @click.option("--without", default="", metavar="NODE", help="Only say whether this node may be drained and stopped now.")
 @click.option("--html", type=click.Path(path_type=Path), help="Also write the result to this new file, as one page.")
-@click.option("--here", is_flag=True, hidden=True)
 @shape.within(SECONDS, "The time limit for examining another node.", click.IntRange(1, 3600))
 @shape.via
 @options.source
 @shape.output
-def command(without: str, html: Optional[Path], here: bool, seconds: int, via: str, snapshot: Optional[Path], node: str, form: str) -> None:
+def command(without: str, html: Optional[Path], seconds: int, via: str, snapshot: Optional[Path], node: str, form: str) -> None:
     """Show what stops, and what is lost, when one node or one link fails. Each finding has its cause and its remedy. Changes nothing.
 
     \b
@@ -46,8 +54,6 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     if html and html.exists():
         raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
     cluster, known = gather(snapshot, node, host)
-    if here:
-        return shape.show("json", _describe_node(cluster, known, host), ())
     without = without and cluster.node(without).name
     known = known if snapshot else _add_present(cluster, known, via, seconds, host)
     report = report_of(Forecast(cluster, known, planned=bool(without)), without)
@@ -66,30 +72,38 @@ def audit_now(host: Host, awaited: Collection[str] = ()) -> Report:
     return report_of(Forecast(cluster, _add_present(cluster, known, "", SECONDS, host)))
 
 
-def _describe_node(cluster: Cluster, known: Knowledge, host: Host) -> Dict[str, Any]:
-    lacks = list(find_lacking_here(list_needs_on(cluster, known, cluster.local), host))
-    return {"node": cluster.local, "lacks": lacks, "memory": measure_memory(cluster, host)}
+@answerable
+def describe_for_peer(host: Host, node: str) -> Present:
+    """Describe this node for the audit on another one."""
+    origin = targets.read_origin()
+    cluster, known = gather(origin.snapshot, origin.node, host)
+    targets.refuse_other_node(node, cluster.local)
+    return _describe_node(cluster, known, host)
+
+
+def _describe_node(cluster: Cluster, known: Knowledge, host: Host) -> Present:
+    lacks = tuple(find_lacking_here(list_needs_on(cluster, known, cluster.local), host))
+    return Present(lacks, measure_memory(cluster, host))
 
 
 def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Knowledge:
     nodes = _examine_nodes(cluster, known, via, seconds, host)
-    lacks = {node: tuple(found["lacks"]) for node, found in nodes.items()}
-    # A node with an earlier version tells no memory.
-    memory = {node: found["memory"] for node, found in nodes.items() if "memory" in found}
+    lacks = {node: found.lacks for node, found in nodes.items()}
+    memory = {node: found.memory for node, found in nodes.items() if found.memory is not None}
     return known._replace(lacks=lacks, memory=memory, refusing=find_refusing(cluster, host))
 
 
-def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Dict[str, Any]]:
-    """A node that is not reached is left out, and the report says so."""
-    command_on = targets.make_route(via)
+def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Present]:
+    """Ask the living nodes. One that does not answer is left out, and the report says so."""
+    split_via(via)
 
-    def examine(node: str) -> Optional[Dict[str, Any]]:
+    def examine(node: str) -> Optional[Present]:
         if node == cluster.local:
             return _describe_node(cluster, known, host)
         if not list_needs_on(cluster, known, node):
-            return {"lacks": ()}
+            return Present((), None)
         with suppress(HaError):
-            return targets.examine_node(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)
+            return Peer(node, False, host, seconds, via).ask(describe_for_peer, node)
         return None
 
     return {node: found for node, found in of_each(examine, cluster.alive()).items() if found is not None}

@@ -1,14 +1,13 @@
 """osvc-ha backup: take, list or verify the backups of a service, from any node.
 
-The work is done by the same command with --here, on the node that has the data or the file.
+The node that has the data or the file does the work, as it does with --here.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple, Optional
+from typing import Any, Dict, List, Literal, NamedTuple, NoReturn, Optional
 
 import click
 
@@ -16,31 +15,34 @@ from osvc_ha.cli import page, project_backup
 from osvc_ha.cli.projects import or_of_project
 from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION
 from osvc_ha.cluster.types import short_name
+from osvc_ha.host import Host
 from osvc_ha.machine import backup_history as history
 from osvc_ha.machine import scratch
+from osvc_ha.machine.peers import Overdue, Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.registry import find_systems
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.backups.files import take_cold
 from osvc_ha.plugins.backups.kinds import PART, Storage, backup_of
-from osvc_ha.plugins.target import STEP_SECONDS, Target
+from osvc_ha.plugins.target import STEP_SECONDS, Target, Whereabouts
 from osvc_ha.plugins.terminal import backups, options, shape
 from osvc_ha.plugins.terminal.service import evaluate_snapshot
-from osvc_ha.plugins.terminal.targets import Unreached, of_service, read_answer
+from osvc_ha.plugins.terminal.targets import of_service, open_target
 
 Document = Dict[str, Any]
+Task = Literal["take", "list", "verify"]
 FOLDER = click.Path(path_type=Path, resolve_path=True)
 
 
 class Request(NamedTuple):
-    """The options that each node gets, by their names. None: not given."""
+    """The options that each node gets, by their names. None: not given. name: the backup to verify."""
 
     to: Optional[Path]
     keep: Optional[int]
     command: Optional[str]
     scratch: Optional[Path]
     seconds: int
-    name: Optional[str]
+    name: Optional[str] = None
 
 
 @click.command("backup")
@@ -53,7 +55,6 @@ class Request(NamedTuple):
 @click.option("--scratch", type=FOLDER, help=f"The directory in which --verify restores. Default: {scratch.PARENT}.")
 @shape.within(backups.SECONDS, "The time limit.", click.IntRange(1, 1_000_000))
 @click.option("--here", is_flag=True, help="For a schedule on every node: ask no other node, and do nothing when it is another's turn.")
-@click.option("--name", hidden=True)
 @project_backup.add_options
 @or_of_project(project_backup.back_up, project_backup.OWN, project_backup.SHARED)
 @of_service(PART, stays=lambda own: True)
@@ -75,7 +76,7 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
     if lists + verify + cold > 1:
         raise ConfigError("--cold, --list and --verify: give only one of them")
     if not target.system and (here or cold or target.read().local in target.read().object(target.path).scope):
-        raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; name another service")
+        _refuse_service(target)
     if lists:
         found = _list_here(target, request) if here else _list(target, request)
         rows = [
@@ -108,15 +109,18 @@ def _take(target: Target, request: Request) -> Document:
     troubles = []
     for node in nodes:
         try:
-            found = _ask(target, node, (), request, _take_here)
+            found = _ask(target, node, "take", request)
             break
+        except Overdue:
+            # It may still be at work.
+            raise
         except Unreached as error:
             troubles.append(str(error))
     else:
         raise ObserveError("; ".join(troubles) or f"no node of {target.path} is alive; start one")
     if not found["backup"]:
         click.echo(f"{found['node']} takes the backup", err=True)
-        found = _ask(target, found["node"], (), request, _take_here)
+        found = _ask(target, found["node"], "take", request)
     if not found["backup"]:
         raise ApplyError(f"the turn has just moved on to {found['node']}, so no backup was taken; repeat this command")
     return found
@@ -130,7 +134,7 @@ def _list(target: Target, request: Request) -> Document:
     errors: List[HaError] = []
     for node in living:
         try:
-            for row in _ask(target, node, ("--list",), request._replace(seconds=int(STEP_SECONDS)), _list_here)["backups"]:
+            for row in _ask(target, node, "list", request._replace(seconds=int(STEP_SECONDS)))["backups"]:
                 rows.setdefault(row["backup"], row)
         except HaError as error:
             errors.append(error)
@@ -145,18 +149,30 @@ def _verify(target: Target, request: Request) -> Document:
         raise ConfigError("; ".join((f"{target.path} has no backup", *found["notes"], f"take one: `osvc-ha backup {target.path}`")))
     newest = found["backups"][-1]
     click.echo(f"{newest['node']} restores {newest['backup']} into a scratch server", err=True)
-    return {**_ask(target, newest["node"], ("--verify",), request._replace(name=newest["backup"]), _verify_here), "notes": found["notes"]}
+    return {**_ask(target, newest["node"], "verify", request._replace(name=newest["backup"])), "notes": found["notes"]}
 
 
-def _ask(target: Target, node: str, words: Sequence[str], request: Request, here: Callable[[Target, Request], Document]) -> Document:
-    if node == target.read().local:
-        return here(target, request)
-    values = request._asdict()
-    values["within"] = values.pop("seconds")
-    given = [f"--{name}={value}" for name, value in values.items() if value is not None]
-    argv = target.command(node, ("backup", target.path, *words, *given, "--here", "--format=json"))
-    done = target.host.run(argv, request.seconds + STEP_SECONDS)
-    return read_answer(node, done.out, done.words)
+def _refuse_service(target: Target) -> NoReturn:
+    raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; name another service")
+
+
+def _ask(target: Target, node: str, task: Task, request: Request) -> Document:
+    if node == target.route.local:
+        return _do_task(target, task, request)
+    return target.reach(node, request.seconds + STEP_SECONDS).ask(do_task_for_peer, target.locate(node), task, request)
+
+
+@answerable
+def do_task_for_peer(host: Host, where: Whereabouts, task: Task, request: Request) -> Document:
+    """Take, list or verify a backup on this node."""
+    return _do_task(open_target(where), task, request)
+
+
+def _do_task(target: Target, task: Task, request: Request) -> Document:
+    if not target.system:
+        _refuse_service(target)
+    functions = {"take": _take_here, "list": _list_here, "verify": _verify_here}
+    return functions[task](target, request)
 
 
 def _take_here(target: Target, request: Request) -> Document:

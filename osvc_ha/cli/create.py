@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Dict, List, Set, Tuple
+from typing import Dict, List, NamedTuple, Set, Tuple
 
 import click
 
@@ -23,9 +23,10 @@ from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
 from osvc_ha.cluster.stores import KINDS as STORES
-from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.cluster.types import Cluster, Sections, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
@@ -38,19 +39,31 @@ Say = Callable[[str], None]
 ENGINE_SECONDS = 20.0
 
 
+class Order(NamedTuple):
+    """Holds the arguments of the command."""
+
+    kind: str
+    path: str
+    values: Dict[str, str]
+
+
+class Readiness(NamedTuple):
+    """Holds what a node has against new services. ports: those that are in use there."""
+
+    problems: List[str]
+    ports: Set[int]
+
+
 @click.command()
 @click.argument("kind", metavar="KIND", type=click.Choice(list(KINDS)))
 @click.argument("service")
 @click.option("--env", "pairs", multiple=True, metavar="NAME=VALUE", help="Set a value of the template, as with `om create`.")
-@click.option("--here", is_flag=True, hidden=True)
 @click.option("--stopped", is_flag=True, hidden=True)
 @shape.within(300, "The time limit for each step.", click.IntRange(20, 3600))
 @shape.via
 @shape.confirmed
 @shape.output
-def command(
-    kind: str, service: str, pairs: Tuple[str, ...], here: bool, stopped: bool, seconds: int, via: str, yes: bool, form: str
-) -> None:
+def command(kind: str, service: str, pairs: Tuple[str, ...], stopped: bool, seconds: int, via: str, yes: bool, form: str) -> None:
     """Create SERVICE on all nodes, with what it needs. KIND is app, redis, mongodb, postgres, ingress, traefik, dns or etcd.
 
     \b
@@ -68,17 +81,14 @@ def command(
     reader = options.Source(None, "", host)
     cluster = reader.read_joined()
     folder = f"{find_places().share}/service_templates/{cluster.agent}"
-    templates = {made.template: template_of(made.template, host) for made in KINDS.values()}
+    templates = _read_templates(host)
     values = dict(pair.partition("=")[::2] for pair in pairs)
-    if values.get("image") and kind in STORES and not STORES[kind].group.agrees_on_image and not here:
+    if values.get("image") and kind in STORES and not STORES[kind].group.agrees_on_image:
         values["image"] = _fix_image(STORES[kind].system, values, yes, stopped, Orders(seconds, say, host))
     wanted = creations(kind, path, values, cluster, templates)
-    new = [creation.planned(templates[creation.kind.template], cluster.nodes) for creation in wanted if not creation.exists]
-    planned = replace(cluster, objects={made.path: made for made in new})
-    if here:
-        return shape.show("json", _examine_here(planned, host), ())
-    words = ("create", kind, path, *(f"--env={key}={value}" for key, value in values.items()), "--here", "--format=json")
-    wanted = list(with_ports(wanted, cluster, templates, _examine_all(planned, words, via, seconds, say, host)))
+    planned = _plan_cluster(wanted, cluster, templates)
+    taken_ports = _examine_all(planned, Order(kind, path, values), via, seconds, say, host)
+    wanted = list(with_ports(wanted, cluster, templates, taken_ports))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
     if stopped:
         commands[path] = [command for command in commands[path] if command != list_provision_words(path)]
@@ -120,7 +130,27 @@ def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
         images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders, is_for_store=True)
 
 
-def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
+def _read_templates(host: Host) -> Dict[str, Sections]:
+    return {made.template: template_of(made.template, host) for made in KINDS.values()}
+
+
+def _plan_cluster(wanted: Sequence[Creation], cluster: Cluster, templates: Mapping[str, Sections]) -> Cluster:
+    """Return the cluster with only the services that would be new."""
+    new = [creation.planned(templates[creation.kind.template], cluster.nodes) for creation in wanted if not creation.exists]
+    return replace(cluster, objects={made.path: made for made in new})
+
+
+@answerable
+def examine_for_peer(host: Host, node: str, order: Order) -> Readiness:
+    """Say whether this node is ready for the services that another node would create."""
+    cluster = options.Source(None, "", host).read_joined()
+    targets.refuse_other_node(node, cluster.local)
+    templates = _read_templates(host)
+    wanted = creations(order.kind, order.path, order.values, cluster, templates)
+    return _examine_here(_plan_cluster(wanted, cluster, templates), host)
+
+
+def _examine_here(planned: Cluster, host: Host) -> Readiness:
     """Raises ConfigError for a wrong value, or for nodes that cannot be members."""
     evaluated = evaluate_snapshot(planned)
     refusals = list[str]()
@@ -138,7 +168,7 @@ def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
     used = used_here(planned, evaluated, {})
     findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
-    return {"node": planned.local, "problems": [*problems, *refusals], "ports": sorted({port for _, port in host.listening()})}
+    return Readiness([*problems, *refusals], {port for _, port in host.listening()})
 
 
 def _check_engine(engine: str, host: Host) -> List[str]:
@@ -150,27 +180,22 @@ def _check_engine(engine: str, host: Host) -> List[str]:
     return [f"`{engine} version` fails: {done.words} (start {engine})"] if done.code else []
 
 
-def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
+def _examine_all(planned: Cluster, order: Order, via: str, seconds: int, say: Say, host: Host) -> Set[int]:
     """Return the ports in use. UnsafePlan when a node is not ready."""
     nodes = sorted(planned.nodes) if planned.objects else []
-    command_on = targets.make_route(via)
     if nodes:
         refuse_unready(planned)
         say(f"checking {', '.join(nodes)}")
-    try:
-        found = of_each(
-            lambda node: (
-                _examine_here(planned, host)
-                if node == planned.local
-                else targets.examine_node(node, command_on(node, words), seconds, host)
-            ),
-            nodes,
-        )
-    except targets.Unreached as error:
-        raise targets.Unreached(f"{error}; `osvc-ha doctor --fix --yes` sets up ssh") from error
-    if problems := [f"{node}: {problem}" for node, answer in found.items() for problem in answer["problems"]]:
+
+    def examine_node(node: str) -> Readiness:
+        if node == planned.local:
+            return _examine_here(planned, host)
+        return Peer(node, False, host, seconds, via).ask(examine_for_peer, node, order)
+
+    found = of_each(examine_node, nodes)
+    if problems := [f"{node}: {problem}" for node, answer in found.items() for problem in answer.problems]:
         raise UnsafePlan(f"nothing was created: {'; '.join(problems)}")
-    return {port for answer in found.values() for port in answer["ports"]}
+    return {port for answer in found.values() for port in answer.ports}
 
 
 def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[Words]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-from functools import partial
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
@@ -13,7 +11,6 @@ from osvc_ha.admin.drill import course, loads
 from osvc_ha.admin.drill.faults import FAULTS, Order, refuse_harmful
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import endpoint
-from osvc_ha.plugins.holder import hold_change, send_answer
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
@@ -31,10 +28,8 @@ from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 @click.option("--html", type=click.Path(dir_okay=False, path_type=Path), help="Write a page with a chart to this new file.")
 @click.option("--yes", is_flag=True, help="Make the fault without asking.")
 @shape.dry_run
-@click.option("--hold", "holds", is_flag=True, hidden=True)
-@click.option("--serve", "serves", is_flag=True, hidden=True)
-@of_service(stays=lambda own: any(own[name] for name in ("url", "mount", "holds", "serves")))
-def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds: int, holds: bool, serves: bool, **more: Any) -> None:
+@of_service(stays=lambda own: own["url"] or own["mount"])
+def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds: int, **more: Any) -> None:
     """Make one real fault in SERVICE, under a writer and a reader, and say what they saw.
 
     \b
@@ -43,18 +38,11 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
 
     The service's own clients see the fault, too. Exit code 1: a write was lost, or the service did not become whole again.
     """
-    if serves:
-        for line in loads.serve(more["mount"], sys.stdin):
-            send_answer(line)
-        return
     cluster = target.read()
-    leader = "" if holds else target.leader()
+    leader = target.leader()
     victim = on or leader
     order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
     load = _named_load(target, victim, more.pop("listener"), more.pop("mount"), more.pop("url"))
-    if holds:
-        hold_change(target, victim, seconds, partial(FAULTS[fault].make, target, order), load.tidy if load else None)
-        return
     refuse_harmful(target, order)
     if load is None and target.system is None:
         raise ConfigError(f"{target.path}: has no database of osvc_ha; name a page with --url, or a volume with --mount")

@@ -20,6 +20,8 @@ from osvc_ha.cluster.risks import Examination
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Peer, answerable
+from osvc_ha.machine.ssh import split_via
 from osvc_ha.node.alerts.disks import measure_disks
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import judge
@@ -52,9 +54,16 @@ class Survey(NamedTuple):
     heard: Mapping[str, FrozenSet[str]] = {}
 
 
+class Examined(NamedTuple):
+    """Holds one node's answer: whose heartbeat it hears, and its examination of each service."""
+
+    heard: FrozenSet[str]
+    services: Dict[str, Examination]
+
+
 def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Source, via: str, host: Host) -> Survey:
     """Ask the living nodes of these services, side by side."""
-    command_on = targets.make_route(via)
+    split_via(via)
     nodes = [node for node in cluster.alive() if any(node in cluster.object(path).scope for path in paths)]
     seconds = SECONDS + SECONDS_PER_SERVICE * len(paths)
     errors = {}
@@ -64,20 +73,25 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
         if node == cluster.local:
             return examine_here(cluster, paths, reader, host)
         try:
-            answer = targets.examine_node(node, command_on(node, ("status", "--here", *paths)), seconds, host)
+            answer = Peer(node, False, host, seconds, via).ask(examine_for_peer, node, list(paths))
         except HaError as error:
             errors[node] = str(error).removeprefix(f"{node}: ")
             return {}
-        heard[node] = frozenset(answer["alive"])
-        return {path: _parse_examination(fields) for path, fields in answer["services"].items()}
+        heard[node] = answer.heard
+        return answer.services
 
     answers = of_each(examine, nodes)
     return Survey({path: {node: answers[node][path] for node in nodes if path in answers[node]} for path in paths}, errors, heard)
 
 
-def _parse_examination(fields: Mapping[str, Any]) -> Examination:
-    """A node with a later version may tell more."""
-    return Examination(**{name: value for name, value in fields.items() if name in Examination._fields})
+@answerable
+def examine_for_peer(host: Host, node: str, paths: List[str]) -> Examined:
+    """Examine this node for the status on another one."""
+    origin = targets.read_origin()
+    reader = options.Source(origin.snapshot, origin.node, host)
+    cluster = reader.read()
+    targets.refuse_other_node(node, cluster.local)
+    return Examined(frozenset(cluster.alive()), examine_here(cluster, paths, reader, host))
 
 
 def needs_examination(service: Object) -> bool:

@@ -7,22 +7,24 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import datetime, timezone
-from typing import Any, Dict, List
+from typing import Any, Dict, List, Union
 
 import click
 
 from osvc_ha.cluster.projects import is_project, list_imported, select_services
 from osvc_ha.host import Host
-from osvc_ha.machine.child import command as run_child
+from osvc_ha.machine.dialogues import Dialogue, await_word, send_note
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.containers import find_store_system, list_containers
-from osvc_ha.project.logs import BILLION, Line, clean_line
-from osvc_ha.project.reaching import PART, spell_command
+from osvc_ha.project.logs import BILLION, Line, Reader, clean_line
 
 ASK_SECONDS = 120.0
 AGAIN_SECONDS = 2.0
+# After so long without a line, a node is asked anew.
+QUIET_SECONDS = 86400.0
 # For the time in which a node could not be asked.
 MOST_MISSED = 10_000
 
@@ -52,14 +54,28 @@ def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) 
     lock = threading.Lock()
     began = int(host.now() * BILLION)
 
-    def spell(node: str, *more: str) -> List[str]:
-        return spell_command(node, cluster.local, (PART, "logs", *(found.path for found in services), *more))
+    logged = [found.path for found in services]
+
+    def reach(node: str, seconds: float) -> Peer:
+        return Peer(node, node == cluster.local, host, seconds)
+
+    def ask(node: str) -> Union[List[Line], str]:
+        """Return a node's lines, or why it has not answered."""
+        if not cluster.node(node).alive:
+            return "it is down"
+        try:
+            return reach(node, ASK_SECONDS).ask(read_lines, logged, tail)
+        except HaError as error:
+            return str(error).removeprefix(f"{node}: ")
+
+    def begin_following(node: str, since: int) -> Dialogue[None]:
+        return Dialogue(reach(node, QUIET_SECONDS), follow_lines, logged, since)
 
     def show(node: str, line: Line) -> None:
         with lock:
             click.echo(json.dumps(_describe(node, line)) if form == "json" else _spell_line(node, line, timestamps))
 
-    answers = of_each(lambda node: _ask(spell(node, f"--tail={tail}"), host) if cluster.node(node).alive else "it is down", nodes)
+    answers = of_each(ask, nodes)
     notes = [f"{node}: {answer}, so its lines are missing" for node, answer in answers.items() if isinstance(answer, str)]
     if len(notes) == len(nodes) and not follow:
         raise ObserveError(f"{'; '.join(notes)}; see `osvc-ha status`")
@@ -72,17 +88,40 @@ def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) 
         show(*pair)
     if follow:
         last = {node: max((line.time for other, line in past if other == node), default=began) for node in nodes}
-        _follow_nodes(last, spell, show)
+        _follow_nodes(last, begin_following, show)
     return None
 
 
-def _ask(argv: Sequence[str], host: Host) -> List[Line] | str:
-    """Return a node's lines, or why it has not answered."""
-    try:
-        done = host.run(argv, ASK_SECONDS)
-        return done.words.splitlines()[-1] if done.code else [Line(*json.loads(text)) for text in done.out.splitlines()]
-    except (HaError, ValueError) as error:
-        return str(error)
+def _make_reader(paths: Sequence[str], tail: int, since: int, host: Host) -> Reader:
+    cluster = options.Source(None, "", host).read()
+    return Reader([cluster.object(path) for path in paths], tail, since, host)
+
+
+@answerable
+def read_lines(host: Host, paths: List[str], tail: int) -> List[Line]:
+    """Return the last lines of these services on this node."""
+    return list(_make_reader(paths, tail, 0, host).read_past())
+
+
+@answerable
+def follow_lines(host: Host, paths: List[str], since: int) -> None:
+    """Send each line after this time as a note, until the caller is gone."""
+    reader = _make_reader(paths, MOST_MISSED, since, host)
+    lock = threading.Lock()
+    ended = threading.Event()
+
+    def send(line: Line) -> None:
+        with lock:
+            send_note(line)
+
+    def await_end() -> None:
+        await_word(None)
+        ended.set()
+
+    for line in reader.read_past():
+        send(line)
+    threading.Thread(target=await_end, daemon=True).start()
+    reader.follow(send, ended)
 
 
 def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line]]:
@@ -97,18 +136,25 @@ def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line
     return kept[::-1]
 
 
-def _follow_nodes(last: Dict[str, int], spell: Callable[..., List[str]], show: Callable[[str, Line], None]) -> None:
-    """Each node's reader ends with its standard input, so none outlives this process."""
+def _follow_nodes(last: Dict[str, int], begin: Callable[[str, int], Dialogue[None]], show: Callable[[str, Line], None]) -> None:
+    """Show new lines until stopped. Each node's reader ends when this process does."""
     ended = threading.Event()
+
+    def show_lines(node: str) -> None:
+        reader = begin(node, last[node])
+        try:
+            while True:
+                line = reader.hear(Line)
+                show(node, line)
+                last[node] = max(last[node], line.time)
+        finally:
+            reader.close(AGAIN_SECONDS)
 
     def follow_node(node: str) -> None:
         with suppress(BrokenPipeError):
             while True:
-                argv = spell(node, "--follow", f"--since={last[node]}", f"--tail={MOST_MISSED}")
-                with suppress(HaError, ValueError), run_child(argv, None) as reader:
-                    for text in reader.stdout or ():
-                        show(node, line := Line(*json.loads(text)))
-                        last[node] = max(last[node], line.time)
+                with suppress(HaError):
+                    show_lines(node)
                 ended.wait(AGAIN_SECONDS)
         ended.set()
 

@@ -12,15 +12,15 @@ from osvc_ha.agents.om_on_nodes import attempt_om_on
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.agent_words import list_words
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.host import Completed
-from osvc_ha.machine.peers import Peer
+from osvc_ha.host import Completed, Host
+from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError, UnsafePlan
 from osvc_ha.planner.registry import find_systems
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.backups.recovery import PART, Holding, Order, Recovery, by_om, order_om, recovery_of
-from osvc_ha.plugins.target import STEP_SECONDS, Target
-from osvc_ha.plugins.terminal import options, shape
-from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
+from osvc_ha.plugins.target import Target, Whereabouts
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service, open_target
 
 ORDER_SECONDS = 900.0
 
@@ -28,9 +28,8 @@ ORDER_SECONDS = 900.0
 @click.command("recover")
 @PATIENCE
 @shape.confirmed
-@click.option("--here", is_flag=True, hidden=True)
 @of_service(PART)
-def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> None:
+def command(target: Target, seconds: int, yes: bool, form: str) -> None:
     """Go on with the survivors of SERVICE, after a majority of the nodes was lost for good. For Redis, MongoDB, etcd and Patroni.
 
     \b
@@ -40,12 +39,8 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
     It shows what each survivor has, what is lost, and the commands that it runs. It refuses while a majority answers. Make sure that the
     lost nodes are off, and stay off: they are taken out of the cluster. docs/runbooks.md has the whole procedure.
     """
-    if target.system is None:
-        raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))}; name another service")
-    recovery = recovery_of(target.system.name)
+    recovery = _find_recovery(target)
     cluster = target.read()
-    if here:
-        return shape.show("json", recovery.holding(target.config, cluster, target.host)._asdict(), [])
     lost = [node for node in cluster.nodes if not cluster.node(node).alive]
     _refuse(target, recovery, cluster, lost)
     held = _holdings(target, recovery, cluster)
@@ -85,12 +80,24 @@ def _refuse(target: Target, recovery: Recovery, cluster: Cluster, lost: Sequence
 def _holdings(target: Target, recovery: Recovery, cluster: Cluster) -> Dict[str, Holding]:
     found = {cluster.local: recovery.holding(target.config, cluster, target.host)}
     for node in set(cluster.object(target.path).scope) & set(cluster.alive()) - {cluster.local}:
-        done = target.host.run(target.command(node, ("recover", target.path, "--here")), STEP_SECONDS)
-        reported = options.find_document(done.out)
-        if done.code or reported is None:
-            raise ObserveError(f"{node}: does not say what it has: {done.words}; `osvc-ha doctor` checks ssh")
-        found[node] = Holding(reported["words"], tuple(reported["rank"]))
+        try:
+            found[node] = target.reach(node).ask(read_holding, target.locate(node))
+        except HaError as error:
+            raise ObserveError(f"a survivor does not say what it has: {error}") from error
     return found
+
+
+@answerable
+def read_holding(host: Host, where: Whereabouts) -> Holding:
+    """Return what this node has of a service's data."""
+    target = open_target(where)
+    return _find_recovery(target).holding(target.config, target.read(), host)
+
+
+def _find_recovery(target: Target) -> Recovery:
+    if target.system is None:
+        raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))}; name another service")
+    return recovery_of(target.system.name)
 
 
 def _describe(recovery: Recovery, held: Dict[str, Holding], first: str, lost: Sequence[str], orders: Sequence[Order]) -> Iterator[str]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import lru_cache
@@ -17,7 +16,7 @@ from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.siblings import Evaluated
 from osvc_ha.cli import page, serving
-from osvc_ha.cli.examining import Survey, examine_here, examine_nodes
+from osvc_ha.cli.examining import Survey, examine_nodes
 from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
@@ -47,7 +46,6 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
     nargs=-1,
     shell_complete=lambda *asked: shape.complete_service(*asked) + shape.complete_system(*asked),
 )
-@click.option("--here", is_flag=True, hidden=True)
 @shape.via
 @options.service
 @options.source
@@ -58,7 +56,6 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 def command(
     ctx: click.Context,
     names: tuple[str, ...],
-    here: bool,
     via: str,
     path: str,
     snapshot: Optional[Path],
@@ -81,8 +78,6 @@ def command(
     3 unknown state, 6 something is degraded. With SYSTEMS, only these and the labels count.
     """
     host = Host()
-    if here:
-        return _describe_node(names, options.Source(snapshot, node, host), host)
     system_names = [name for name in names if name in options.SYSTEMS]
     services = [name for name in names if name not in options.SYSTEMS]
     if path and not system_names:
@@ -115,13 +110,6 @@ def command(
     document, worst = look()
     shape.show(form, document, [] if form == "json" else [text(document)])
     ctx.exit(worst)
-
-
-def _describe_node(paths: Sequence[str], reader: options.Source, host: Host) -> None:
-    """Answer the status of another node."""
-    cluster = reader.read()
-    services = {path: found._asdict() for path, found in examine_here(cluster, paths, reader, host).items()}
-    shape.show("json", {"node": cluster.local, "alive": cluster.alive(), "services": services}, ())
 
 
 def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, reader: options.Source) -> Path:

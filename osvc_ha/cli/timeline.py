@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from datetime import datetime
 
 import click
 
-from osvc_ha.admin.drill.timeline import FOLLOWERS, all_events, last_failover, own_events
+from osvc_ha.admin.drill.timeline import all_events, last_failover
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.plugins.terminal.targets import of_service
 
 
 @click.command()
-@click.option("--own", is_flag=True, hidden=True)
-@click.option("--followers", default=FOLLOWERS, envvar="OSVC_HA_FOLLOWER_LOGS", hidden=True)
-@of_service(stays=lambda own: own["own"])
-def command(target: Target, own: bool, followers: str, form: str) -> None:
+@of_service()
+def command(target: Target, form: str) -> None:
     """Tell the last failover of SERVICE, one event a line: who died, who noticed, who asked, who was promoted or started.
 
     \b
@@ -25,9 +22,6 @@ def command(target: Target, own: bool, followers: str, form: str) -> None:
 
     It reads the logs of the servers and followers on the service's nodes, and changes nothing.
     """
-    if own:
-        click.echo(json.dumps({"events": own_events(target, target.read().local, followers), "now": target.host.now()}))
-        return
     every, notes = all_events(target)
     events = last_failover(every)
     lines = [

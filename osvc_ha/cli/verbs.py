@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-from functools import partial
-
 import click
 
 from osvc_ha.admin.operations import rotation
@@ -12,7 +9,6 @@ from osvc_ha.admin.operations import switchover as switching
 from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins import rolling
-from osvc_ha.plugins.holder import hold_change
 from osvc_ha.plugins.operations import PART, Result, offering, operations_of
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import shape, targets
@@ -56,11 +52,10 @@ def switchover(target: Target, to: str, meant_for: str, seconds: int, yes: bool,
 
 
 @click.command()
-@click.option("--hold", "held", default="", hidden=True)
 @PATIENCE
 @shape.confirmed
-@of_service(stays=lambda own: own["held"])
-def restart(target: Target, held: str, seconds: int, yes: bool, form: str) -> None:
+@of_service()
+def restart(target: Target, seconds: int, yes: bool, form: str) -> None:
     """Restart the instances of SERVICE one at a time, the leader last. They then run the programs that are installed now.
 
     \b
@@ -68,10 +63,7 @@ def restart(target: Target, held: str, seconds: int, yes: bool, form: str) -> No
 
     It ends at the first instance that does not come back.
     """
-    if held:
-        hold_change(target, held, seconds, partial(rolling.stop_instance, target))
-    else:
-        show(form, restart_instances(target, seconds, yes), yes)
+    show(form, restart_instances(target, seconds, yes), yes)
 
 
 def restart_instances(target: Target, seconds: int, yes: bool) -> Result:
@@ -87,11 +79,10 @@ def restart_instances(target: Target, seconds: int, yes: bool) -> Result:
 @click.command("rotate-password")
 @click.option("--new", "file", default="", metavar="FILE", help="A file (mode 0600) with the new password.")
 @click.option("--finish", is_flag=True, help="Also end the old password, where the servers accept two at once.")
-@click.option("--step", type=click.Choice(list(rotation.STEPS)), hidden=True)
 @PATIENCE
 @shape.confirmed
-@of_service(PART, stays=lambda own: own["step"])
-def rotate_password(target: Target, file: str, finish: bool, step: str, seconds: int, yes: bool, form: str) -> None:
+@of_service(PART)
+def rotate_password(target: Target, file: str, finish: bool, seconds: int, yes: bool, form: str) -> None:
     """Give SERVICE the password in the file of --new, while it serves. Repeat the command if it was interrupted.
 
     \b
@@ -103,13 +94,10 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
     if logins := target.system and operations_of(target.system.name).logins:
         if file:
             raise ConfigError(f"--new: the passwords of {target.path} are generated; leave the option out")
-        rotate, use = logins
-        return use(target, sys.stdin.read()) if step else show(form, rotate(target, finish, yes, seconds, shape.progress()), yes)
+        return show(form, logins(target, finish, yes, seconds, shape.progress()), yes)
     own = operations_of(target.system.name).rotation if target.system else None
     if not own or not target.config.password_file:
         raise ConfigError(f"{target.path}: is no service of {' or '.join(offering('rotation'))} with a password_file; name another")
-    if step:
-        return rotation.step_here(target, step, own, rotation.checked(sys.stdin.read()))
     if wrong := trouble("--new", str(file), target.host) if file else "--new is missing; name a file with the new password":
         raise ConfigError(wrong)
     password = rotation.checked(read_password(str(file), target.host))
@@ -118,5 +106,5 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
 
 def refuse_wrong_node(target: Target, meant_for: str) -> None:
     """Raise ConfigError when a forwarded part has reached another node."""
-    if meant_for and meant_for != (local := target.read().local):
-        raise ConfigError(f"--via leads to {local} instead of {meant_for}; it needs {{node}}")
+    if meant_for:
+        targets.refuse_other_node(meant_for, target.route.local)

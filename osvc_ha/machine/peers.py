@@ -112,7 +112,7 @@ class Peer:
     def explain_silence(self, code: int, errors: str) -> Unreached:
         """Return the error for an `osvc-ha answer` that has ended without an answer. errors: its standard error."""
         if f"No such command '{COMMAND}'" in errors:
-            return OtherRelease(f"has an earlier release of osvc_ha; {UPGRADE}")
+            return OtherRelease(f"its osvc_ha is of an earlier release; {UPGRADE}")
         # Never the standard output, where half an answer may have a secret.
         said = errors.strip().rpartition("\n")[2].strip(" .") or f"exit code {code}"
         if self.via and not self.is_local:
@@ -234,7 +234,7 @@ def _call_function(line: Optional[str]) -> Any:
     try:
         inspect.signature(function).bind(None, **request.arguments)
     except TypeError as error:
-        raise OtherRelease(f"has another release of osvc_ha ({request.function}: {error}); {UPGRADE}") from error
+        raise OtherRelease(f"its osvc_ha is of another release ({request.function}: {error}); {UPGRADE}") from error
     types = get_type_hints(function)
     arguments = {name: convert_value(value, types[name]) for name, value in request.arguments.items()}
     with _naming_os_errors(), _naming_missing_modules():
@@ -252,7 +252,7 @@ def _find_function(request: _Request) -> Callable[..., Any]:
     function: Optional[Callable[..., Any]] = getattr(module, request.function, None)
     if callable(function) and function in _answerable:
         return function
-    raise OtherRelease(f"has another release of osvc_ha, without {request.module}.{request.function}; {UPGRADE}")
+    raise OtherRelease(f"its osvc_ha is of another release, without {request.module}.{request.function}; {UPGRADE}")
 
 
 @contextmanager
@@ -307,4 +307,4 @@ def convert_value(value: object, kind: Any) -> Any:
     try:
         return msgspec.convert(value, kind, str_keys=True, dec_hook=lambda path_class, text: path_class(text))
     except msgspec.ValidationError as error:
-        raise OtherRelease(f"has another release of osvc_ha ({error}); {UPGRADE}") from error
+        raise OtherRelease(f"its osvc_ha is of another release ({error}); {UPGRADE}") from error

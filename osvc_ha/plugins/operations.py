@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Protocol, Tuple
+from typing import Any, Dict, NamedTuple, Optional, Protocol
 
 import click
 
@@ -50,14 +50,14 @@ class Operations(NamedTuple):
     switchover: (Actual, Desired for STOP, the new leader or "") -> the steps on the leader's node. Pure.
     rotation: the system's own steps of rotation.STEPS, each (Desired, the new password, Host).
     upgrade: what an upgrade needs beyond a rolling restart.
-    logins: in place of ``rotation``, for a system that makes its own passwords: the whole rotation, and one node's part of it.
+    logins: in place of ``rotation``, for a system that makes its own passwords: the whole rotation.
     """
 
     switchover: Optional[Callable[[Any, Any, str], Plan]] = None
     rotation: Optional[Mapping[str, Callable[[Any, str, Host], None]]] = None
     restore: Optional[Action] = None
     upgrade: Optional[Action] = None
-    logins: Optional[Tuple[Callable[..., Result], Callable[[Any, str], None]]] = None
+    logins: Optional[Callable[..., Result]] = None
 
 
 def operations_of(system: str) -> Operations:

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from functools import partial
 from typing import List
 
 from osvc_ha.agents.om_commands import act_on_instance
+from osvc_ha.host import Host
+from osvc_ha.machine.dialogues import Dialogue
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.plugins.holder import start_holder
-from osvc_ha.plugins.target import OM_SECONDS, Target
+from osvc_ha.plugins.holder import hold_change, holding
+from osvc_ha.plugins.target import OM_SECONDS, Target, Whereabouts
+from osvc_ha.plugins.terminal.targets import open_target
 
 
 def order_nodes(target: Target) -> List[str]:
@@ -21,11 +26,18 @@ def order_nodes(target: Target) -> List[str]:
 
 def restart_instances(target: Target, node: str, seconds: int) -> None:
     """The node starts its instance again even if this process is killed. ApplyError when the service stays degraded."""
-    with start_holder(target, node, ("restart", target.path, f"--hold={node}", f"--within={seconds}")) as go_on:
+    with holding(Dialogue(target.reach(node, OM_SECONDS), hold_stop, target.locate(node), seconds)) as go_on:
         go_on()
         go_on()
     if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):
         raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; fix that, and repeat this command")
+
+
+@answerable
+def hold_stop(host: Host, where: Whereabouts, seconds: int) -> None:
+    """Stop this node's instance at the caller's word, and start it again."""
+    target = open_target(where)
+    hold_change(target, seconds, partial(stop_instance, target))
 
 
 def stop_instance(target: Target, undo: ExitStack) -> None:

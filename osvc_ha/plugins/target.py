@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+import shlex
+import sys
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, List, Optional, Tuple
+from pathlib import Path
+from typing import Any, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
+from osvc_ha.machine.peers import Peer
+from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
 
@@ -21,13 +25,38 @@ STEP_SECONDS = 120.0
 OM_SECONDS = 660.0
 
 
+class Origin(NamedTuple):
+    """Holds the options by which a command reads the cluster and its keywords from files. They describe the node where they were typed."""
+
+    settings: Optional[Path] = None
+    snapshot: Optional[Path] = None
+    node: str = ""
+
+
+class Route(NamedTuple):
+    """Says how a Target was found. local: this node. part: of the systems that count. via: the option --via."""
+
+    local: str
+    part: str
+    via: str = ""
+    origin: Origin = Origin()
+
+
+class Whereabouts(NamedTuple):
+    """Lets a node that is asked find the same service. node: the one that is meant. origin: only for the node that asks."""
+
+    path: str
+    part: str
+    node: str
+    origin: Optional[Origin]
+
+
 @dataclass(frozen=True)
 class Target:
     """Holds the service that a command works on.
 
     system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
-    command: (node, words) -> the command line that runs osvc-ha with these words there. resource: a system's name, and maybe a service ->
-    that of this node.
+    resource: a system's name, and maybe a service -> that of this node.
     """
 
     path: str
@@ -35,16 +64,21 @@ class Target:
     config: Any
     read: Callable[[], Cluster]
     recorded: bool
-    command: Callable[[str, Sequence[str]], List[str]]
+    route: Route
     resource: Callable[..., Resource]
     host: Host
 
-    def ask(self, node: str, words: Sequence[str], text: str = "", seconds: float = STEP_SECONDS) -> str:
-        """Return the last line of osvc-ha on that node, with this input. ApplyError with its words."""
-        done = self.host.run(self.command(node, words), seconds, text)
-        if done.code:
-            raise ApplyError(done.words.removeprefix("osvc-ha: "))
-        return done.out.strip().rpartition("\n")[2]
+    def reach(self, node: str, seconds: float = STEP_SECONDS) -> Peer:
+        """Return a node that can be asked. With --via, that is also the way to this node."""
+        if node != self.route.local or self.route.via:
+            return Peer(node, False, self.host, seconds, self.route.via)
+        # A dialogue's process runs the same code as this one, installed or not.
+        return Peer(node, True, self.host, seconds, shlex.join((sys.executable, "-m", "osvc_ha.cli")))
+
+    def locate(self, node: str) -> Whereabouts:
+        """Return the argument from which a function on that node gets its own Target, by ``open_target``."""
+        origin = self.route.origin if self.reach(node).is_local else None
+        return Whereabouts(self.path, self.route.part, node, origin)
 
     def living(self) -> List[str]:
         """List the service's nodes that are alive, this node first."""

@@ -6,16 +6,23 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import List, Optional
+from functools import partial
+from pathlib import Path
+from typing import List, NamedTuple, Optional
 
 from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
+from osvc_ha.host import Host
+from osvc_ha.machine.dialogues import Dialogue
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.planner.values import endpoint
 from osvc_ha.plugins.drills import LONG, SHORT, DrillClient
-from osvc_ha.plugins.holder import start_holder
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.holder import hold_change, holding
+from osvc_ha.plugins.target import OM_SECONDS, Target, Whereabouts
+from osvc_ha.plugins.terminal.targets import open_target
 
 from .faults import FAULTS, Order
-from .loads import Load
+from .loads import Load, of_database, of_volume
 from .timeline import SKEW, all_events
 from .verdict import Verdict, rates
 
@@ -78,13 +85,32 @@ CALM = 2.0
 Say = Callable[[str], None]
 
 
+class Writers(NamedTuple):
+    """Says where a drill's clients write, by the option and its value."""
+
+    option: str
+    where: str
+
+
+@answerable
+def hold_fault(host: Host, where: Whereabouts, order: Order, writers: Optional[Writers]) -> None:
+    """Make a fault on this node at the caller's word, and undo it. Then remove what the clients have written."""
+    target = open_target(where)
+    tidy = None
+    if writers and writers.option == "--mount":
+        tidy = of_volume(target, Path(writers.where), order.node).tidy
+    elif writers and target.system:
+        tidy = of_database(target, endpoint(writers.where)).tidy
+    hold_change(target, order.seconds, partial(FAULTS[order.kind].make, target, order), tidy)
+
+
 def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verdict:
     """Raise HaError when no fault was made."""
     host = target.host
     _refuse_second(target, load)
-    words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--within={order.seconds}"]
-    words += [*(f"--from={peer}" for peer in order.peers), *((load.option, load.where) if load.writes else ())]
-    with start_holder(target, order.node, words) as go_on:
+    writers = Writers(load.option, load.where) if load.writes else None
+    holder = Dialogue(target.reach(order.node, OM_SECONDS), hold_fault, target.locate(order.node), order, writers)
+    with holding(holder) as go_on:
         with load.opened() as store:
             store.drop()
             store.prepare()

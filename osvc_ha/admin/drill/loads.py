@@ -6,12 +6,14 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple, TextIO, Tuple, Type
+from typing import List, NamedTuple, Tuple, Type
 
+from osvc_ha.host import Host
+from osvc_ha.machine.dialogues import Dialogue, await_word, send_note
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
 from osvc_ha.plugins.drills import LONG, SCRATCH, DrillClient, load_drill
-from osvc_ha.plugins.holder import Remote
 from osvc_ha.plugins.target import Endpoint, Target
 
 # The bytes of a number in the file.
@@ -70,7 +72,7 @@ def of_volume(target: Target, mount: Path, victim: str) -> Load:
         if not nodes:
             target.host.sleep(0.1)
             raise ApplyError(f"{target.path} runs nowhere")
-        return _File(Remote(target, min(nodes, key=victim.__eq__), ("drill", target.path, "--serve", "--mount", str(mount))))
+        return _File(Dialogue(target.reach(min(nodes, key=victim.__eq__), LONG), serve_file, mount))
 
     return Load("--mount", str(mount), opened)
 
@@ -100,45 +102,60 @@ class _Page:
 
 
 class _File:
-    def __init__(self, remote: Remote) -> None:
-        self._remote = remote
+    def __init__(self, server: Dialogue[None]) -> None:
+        self._server = server
+        self._is_ready = False
+
+    def _ask(self, word: str, number: int = 0) -> List[int]:
+        if not self._is_ready:
+            self._is_ready = self._server.hear(bool)
+        self._server.tell(f"{word} {number}")
+        return self._server.hear(List[int])
 
     def prepare(self) -> None:
-        self._remote.ask("prepare 0", LONG)
+        self._ask("prepare")
 
     def write(self, number: int) -> None:
-        self._remote.ask(f"write {number}", LONG)
+        self._ask("write", number)
 
     def newest(self, count: int) -> Iterable[int]:
-        return map(int, self._remote.ask(f"newest {count}", LONG).split())
+        return self._ask("newest", count)
 
     def drop(self) -> None:
-        self._remote.ask("drop 0", LONG)
+        self._ask("drop")
 
     def close(self) -> None:
-        self._remote.close(0.1)
+        self._server.close(0.1)
 
 
-def serve(mount: Path, questions: TextIO) -> Iterator[str]:
-    """Yield the answers for _File, on the volume's node. The file is open only for a moment, so that OpenSVC can unmount."""
+@answerable
+def serve_file(host: Host, mount: Path) -> None:
+    """Do what a _File asks for, on the volume's node, until it is closed."""
+    send_note(True)
+    while line := await_word(None):
+        word, number = line.split()
+        send_note(_operate_on_file(mount, word, int(number)))
+
+
+def _operate_on_file(mount: Path, word: str, number: int) -> List[int]:
+    """Return the numbers that were asked for. The file is open only for a moment, so that OpenSVC can unmount."""
     file = mount / SCRATCH
-    for word, number in map(str.split, questions):
-        text = b""
-        if word == "newest":
-            with suppress(FileNotFoundError), open(file, "rb") as numbers:
-                numbers.seek(max(0, numbers.seek(0, os.SEEK_END) // WIDTH - int(number)) * WIDTH)
-                text = numbers.read().replace(b"\0", b" ")
-        # After the read, or an unmount in between would look like a lost file.
-        if str(mount.resolve()) not in (line.split()[4].replace("\\040", " ") for line in _mounts()):
-            raise ApplyError(f"--mount {mount}: nothing is mounted there; name the volume's mount point")
-        if word == "drop":
-            file.unlink(missing_ok=True)
-        elif word != "newest":
-            flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW | (os.O_CREAT | os.O_EXCL if word == "prepare" else 0)
-            with open(os.open(file, flags, 0o600), "wb", 0) as written:
-                written.write(f"{number:>{WIDTH - 1}}\n".encode())
-                os.fsync(written.fileno())
-        yield " ".join(word.decode() for word in text.split() if word.isdigit())
+    text = b""
+    if word == "newest":
+        with suppress(FileNotFoundError), open(file, "rb") as numbers:
+            numbers.seek(max(0, numbers.seek(0, os.SEEK_END) // WIDTH - number) * WIDTH)
+            text = numbers.read().replace(b"\0", b" ")
+    # After the read, or an unmount in between would look like a lost file.
+    if str(mount.resolve()) not in (line.split()[4].replace("\\040", " ") for line in _mounts()):
+        raise ApplyError(f"--mount {mount}: nothing is mounted there; name the volume's mount point")
+    if word == "drop":
+        file.unlink(missing_ok=True)
+    elif word != "newest":
+        flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW | (os.O_CREAT | os.O_EXCL if word == "prepare" else 0)
+        with open(os.open(file, flags, 0o600), "wb", 0) as written:
+            written.write(f"{number:>{WIDTH - 1}}\n".encode())
+            os.fsync(written.fileno())
+    return [int(digits) for digits in text.split() if digits.isdigit()]
 
 
 def _mounts() -> list[str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import glob
-import json
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -11,12 +10,15 @@ from pathlib import Path
 from typing import List, NamedTuple, Tuple
 
 from osvc_ha.cluster.types import short_name
+from osvc_ha.host import Host
 from osvc_ha.machine.logs import last_lines
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
 from osvc_ha.node.follower.log_lines import parse_line
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.drills import STARTED, Drill, load_drill
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.target import Target, Whereabouts
+from osvc_ha.plugins.terminal.targets import open_target
 
 from .application import list_entries
 
@@ -42,6 +44,20 @@ class Event(NamedTuple):
     node: str
     stage: str
     text: str
+
+
+class Told(NamedTuple):
+    """Holds a node's events, and what its clock has shown after reading them."""
+
+    events: List[Event]
+    now: float
+
+
+@answerable
+def tell_events(host: Host, where: Whereabouts) -> Told:
+    """Read the events of a service from this node's logs. A lab's nodes name their followers' logs in a variable."""
+    followers = host.environ.get("OSVC_HA_FOLLOWER_LOGS", FOLLOWERS)
+    return Told(own_events(open_target(where), where.node, followers), host.now())
 
 
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
@@ -91,14 +107,15 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
 
     def ask(node: str) -> List[Event]:
         try:
-            reported = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
-            ahead = reported["now"] - target.host.now()
-            if abs(ahead) > SKEW:
-                notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")
-            return [Event(at - ahead * (abs(ahead) > SKEW), *rest) for at, *rest in reported["events"]]
-        except (HaError, ValueError, LookupError, TypeError) as error:
-            notes.append(f"the logs of {node} are missing ({' '.join(str(error).split())}); see --via")
+            told = target.reach(node, NODE_SECONDS).ask(tell_events, target.locate(node))
+        except HaError as error:
+            notes.append(f"the logs of {node} are missing: {' '.join(str(error).removeprefix(f'{node}: ').split())}")
             return []
+        ahead = told.now - target.host.now()
+        if abs(ahead) <= SKEW:
+            return told.events
+        notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")
+        return [event._replace(at=event.at - ahead) for event in told.events]
 
     return sorted(event for events in of_each(ask, target.read().object(target.path).scope).values() for event in events), sorted(notes)
 

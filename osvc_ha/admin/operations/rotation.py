@@ -13,16 +13,20 @@ from pathlib import Path
 from typing import Any, Dict
 
 from osvc_ha.agents import service_login
+from osvc_ha.agents.feed import SettledFeed
 from osvc_ha.agents.siblings import find_resources
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.labels import discover
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
+from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.secret_files import read_password
-from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.plugins.operations import Result
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.operations import Result, operations_of
+from osvc_ha.plugins.target import Target, Whereabouts
+from osvc_ha.plugins.terminal.targets import open_target
 
 STEPS = {
     "check": "every node is asked whether it can take part",
@@ -60,16 +64,16 @@ def checked(password: str) -> str:
 
 
 def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> None:
-    words = ("rotate-password", target.path, "--step", step)
     if step == "store" and _is_generated(target):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)
     for node in target.read().object(target.path).scope:
         try:
-            target.ask(node, ("apply", "haproxy") if step == "proxy" else words, password, seconds)
-        except ApplyError as error:
+            target.reach(node, seconds).ask(take_step, target.locate(node), step, password)
+        except HaError as error:
+            why = str(error).removeprefix(f"{node}: ")
             then = "nothing was changed" if step == "check" else "fix that, and repeat this command"
-            raise ApplyError(f"{node}: {step}: {error}; {then}") from error
+            raise ApplyError(f"{node}: {step}: {why}; {then}") from error
 
 
 def _is_generated(target: Target) -> bool:
@@ -81,8 +85,8 @@ def _await_stored(target: Target, password: str, seconds: int) -> None:
 
     def has_it(node: str) -> bool:
         try:
-            return target.ask(node, ("password", target.path), seconds=seconds) == password
-        except ApplyError:
+            return target.reach(node, seconds).ask(is_stored, target.path, password)
+        except HaError:
             return False
 
     for node in target.read().object(target.path).scope:
@@ -93,11 +97,21 @@ def _await_stored(target: Target, password: str, seconds: int) -> None:
             )
 
 
-def step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
+@answerable
+def is_stored(host: Host, path: str, password: str) -> bool:
+    """Does this node's agent show this password for a service?"""
+    return service_login.show(path, host) == password
+
+
+@answerable
+def take_step(host: Host, where: Whereabouts, step: str, password: str) -> None:
     """Run one step on this node."""
-    assert target.system
+    note(password)
+    target = open_target(where)
+    own = operations_of(target.system.name).rotation if target.system else None
+    if not target.system or not own or not target.config.password_file:
+        raise ConfigError(f"{target.path}: has no password_file on this node; `osvc-ha doctor` checks that the nodes have the same config")
     cluster = target.read()
-    host = target.host
     file = target.config.password_file
     instance = cluster.object(target.path).instances.get(cluster.local)
     if step == "check" and (instance is None or instance.avail == "down"):
@@ -111,6 +125,16 @@ def step_here(target: Target, step: str, own: Mapping[str, Step], password: str)
         _tell_poolers(target)
     if step == "use" and step not in own:
         reconcile(target.system, target.config, cluster, Verb.FOLLOW, host)
+    if step == "proxy":
+        _reconcile_proxy(target)
+
+
+def _reconcile_proxy(target: Target) -> None:
+    """Do what `osvc-ha apply haproxy` does."""
+    origin = target.route.origin
+    cluster = Source(origin.snapshot, origin.node, target.host, SettledFeed(target.host)).read()
+    system, config = target.resource("haproxy")
+    reconcile(system, config, cluster, Verb.FOLLOW, target.host)
 
 
 def _tell_poolers(target: Target) -> None:

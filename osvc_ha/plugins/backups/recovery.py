@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple, Optional, Tuple, Union
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import Words, list_words, spell_words
@@ -22,7 +22,7 @@ class Holding(NamedTuple):
     """What a survivor has. words: for a person. rank: higher for newer data; () without data."""
 
     words: str
-    rank: Tuple[float, ...] = ()
+    rank: Tuple[Union[int, float], ...] = ()
 
 
 class Order(NamedTuple):

@@ -4,27 +4,26 @@ from __future__ import annotations
 
 import functools
 import os
-import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import Any, Dict, List, NoReturn, Optional
+from typing import Any, Dict, NoReturn, Optional
 
 import click
 
-from osvc_ha import PROGRAM
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
-from osvc_ha.machine.ssh import SSH_FAILED, ssh_to
+from osvc_ha.machine.peers import COMMAND, Unreached
+from osvc_ha.machine.ssh import SSH_FAILED, split_via
 from osvc_ha.planner.errors import KINDS, ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.registry import find_systems
 from osvc_ha.plugins.operations import refuse_pipe
-from osvc_ha.plugins.target import Resource, Target
+from osvc_ha.plugins.target import Origin, Resource, Route, Target, Whereabouts
 from osvc_ha.plugins.terminal import options, shape
 
 PATIENCE = shape.within(180, "The time limit for each step.", click.IntRange(20, 3600))
@@ -89,21 +88,12 @@ def forward_command(target: Target, node: str, **changed: Any) -> NoReturn:
     click.get_current_context().exit(_run_on(target, node, changed, None).returncode)
 
 
-def ask_node(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
-    """Run the current command on another node, and return its JSON. Raises that node's error."""
+def collect_command(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
+    """Run the current command on another node, with its file and its progress as streams. Return its JSON, or raise the error in it."""
     done = _run_on(target, node, {**changed, "form": "json"}, subprocess.PIPE)
-    return read_answer(node, done.stdout, f"exit code {done.returncode}")
-
-
-class Unreached(ObserveError):
-    """osvc-ha has not answered on another node."""
-
-
-def read_answer(node: str, output: str, otherwise: str) -> Dict[str, Any]:
-    """Return the JSON in a node's output, or raise the error in it. otherwise: the reason, if there is no JSON."""
-    found = options.find_document(output)
+    found = options.find_document(done.stdout)
     if found is None:
-        raise Unreached(f"{node}: {otherwise}; see --via")
+        raise Unreached(f"{node}: exit code {done.returncode}; see --via")
     if "error" in found:
         kind = next((kind for kind, word in KINDS.items() if word == found["error"]["kind"]), ApplyError)
         raise kind(f"{node}: {found['error']['message']}")
@@ -122,8 +112,9 @@ def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optio
         *_spell_arguments(ctx.command, {**values, UPLOAD: file}),
         f"--forwarded={file.stat().st_size if file else 0}",
     ]
+    argv = target.reach(node).spell_own_command(words)
     with file.open("rb") if file else nullcontext() as content:
-        done = subprocess.run(target.command(node, words), stdin=content, stdout=output, encoding="utf-8", errors="replace", check=False)
+        done = subprocess.run(argv, stdin=content, stdout=output, encoding="utf-8", errors="replace", check=False)
     if done.returncode == SSH_FAILED or done.returncode < 0:
         raise Unreached(f"{node}: the connection has failed, so the command's result is unknown; `osvc-ha doctor` checks ssh")
     return done
@@ -150,30 +141,40 @@ def _keep_input(name: str, size: int, host: Host) -> Iterator[Path]:
         yield folder / name
 
 
-def make_route(via: str) -> Callable[[str, Sequence[str]], List[str]]:
-    """Return a function that makes the command line for osvc-ha on another node, from the node and the arguments."""
-    try:
-        remote = shlex.split(via) or [*ssh_to("{node}"), PROGRAM]
-    except ValueError as error:
-        raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error
-    by_shell = "ssh" in map(os.path.basename, remote)
-    return lambda node, words: [*(word.replace("{node}", node) for word in remote), *(map(shlex.quote, words) if by_shell else words)]
+@click.command()
+@options.source
+@options.keywords
+def _route_options(**given: Any) -> None:
+    """Take the options that the command of a --via may add."""
 
 
-def examine_node(node: str, argv: Sequence[str], seconds: float, host: Host) -> Dict[str, Any]:
-    """Run a command that describes a node, and return its JSON. Raises that node's error."""
-    done = host.run(argv, seconds)
-    found = read_answer(node, done.out, done.words)
-    if found.get("node") != node:
-        raise ConfigError(f"--via leads to {found.get('node')} instead of {node}; it needs {{node}}")
-    return found
+def read_origin() -> Origin:
+    """Return the options that a --via has put after `osvc-ha answer`. A lab needs them, whose nodes have no agent."""
+    given = _route_options.make_context(COMMAND, sys.argv[2:]).params
+    return Origin(given["settings"], given["snapshot"], given["node"])
+
+
+def refuse_other_node(meant: str, local: str) -> None:
+    """Raise ConfigError when a request has reached another node than the one that it is meant for."""
+    if local != meant:
+        raise ConfigError(f"--via leads to {local} instead of {meant}; it needs {{node}}")
+
+
+def open_target(where: Whereabouts) -> Target:
+    """Find the service that a request is about, on the node that is asked."""
+    origin = read_origin() if where.origin is None else where.origin
+    refuse_pipe("--settings", origin.settings)
+    refuse_pipe("--snapshot", origin.snapshot)
+    target = find_target(where.path, "", origin.settings, origin.snapshot, origin.node, where.part)
+    refuse_other_node(where.node, target.route.local)
+    return target
 
 
 def find_target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
     """Find a service, and its system among those with this part."""
     host = Host()
     known = find_systems(part)
-    command_on = make_route(via)
+    split_via(via)
     reader = options.Source(snapshot, node, host)
     cluster = reader.read()
     own = [name for name in list_resources(cluster.object(path).config).values() if name in known]
@@ -185,13 +186,5 @@ def find_target(path: str, via: str, settings: Optional[Path], snapshot: Optiona
         return options.Wanted([name], settings, (), service, host, snapshot is not None).of(cluster, reader)[0]
 
     system, config = resource(names[0], path if own else "") if names else (None, None)
-    same = [f"--{name}={value}" for name, value in (("settings", settings), ("snapshot", snapshot), ("node", node)) if value]
-
-    def command(where: str, words: Sequence[str]) -> List[str]:
-        if where == cluster.local and not via:
-            refuse_pipe("--settings", settings)
-            refuse_pipe("--snapshot", snapshot)
-            return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
-        return command_on(where, words)
-
-    return Target(path, system, config, reader.read, snapshot is not None, command, resource, host)
+    route = Route(cluster.local, part, via, Origin(settings, snapshot, node))
+    return Target(path, system, config, reader.read, snapshot is not None, route, resource, host)

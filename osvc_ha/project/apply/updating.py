@@ -17,15 +17,18 @@ from osvc_ha.cluster.host_names import add_host_names, read_host_names
 from osvc_ha.cluster.networks import NUMBERS, ONE, Member, Table, find_network, list_joined, read_table, write_table
 from osvc_ha.cluster.overlap import find_hindrance
 from osvc_ha.cluster.types import Object, Sections
+from osvc_ha.host import Host
+from osvc_ha.machine.dialogues import Dialogue
+from osvc_ha.machine.peers import Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
-from osvc_ha.plugins.terminal.targets import read_answer
 from osvc_ha.project.containers import list_nodes
-from osvc_ha.project.reaching import PART, spell_command
 
-from .swapping import SPARE
+from .swapping import SPARE, Swap
 from .versions import Version, restore_inputs
 
 EVERY = 0.3
+LOAD_SECONDS = 60.0
+END_SECONDS = 5.0
 # In a container's trigger: a service of its `depends_on`.
 AWAITED = re.compile(r"--after=([^:\s]+):")
 
@@ -79,7 +82,7 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
     for node in nodes:
         if not unless:
             orders.say(f"{path} on {node}: {describe_update(service, config)}")
-        _swap(path, node, (["--beside"] if is_beside else []) + [f"--unless={identity}" for identity in unless.get(node, ())], orders)
+        _swap(path, node, is_beside, unless.get(node, ()), orders)
     for node in thawed:
         orders.quietly().act(path, "thaw_instance", node)
     return None
@@ -99,16 +102,39 @@ def _install(service: Object, config: Sections, running: Sequence[str], orders: 
     orders.await_copied(path, {orders.local, *service.scope})
 
 
-def _swap(path: str, node: str, options: List[str], orders: Orders) -> None:
-    words = PART, "swap", path, f"--sum={sum_config(orders.read().object(path).config)}", f"--within={orders.seconds:.0f}", "--format=json"
-    # An interruption waits for the node, which would go on anyway.
-    done = orders.patiently().host.run(spell_command(node, orders.local, (*words, *options)), 4 * orders.seconds)
-    if done.code and not done.out.strip():
-        raise ApplyError(f"{path}: the connection to {node} has failed during the update: {done.words}")
+def _swap(path: str, node: str, is_beside: bool, unless: Sequence[str], orders: Orders) -> None:
+    """Have a node replace a service's containers. That gets a process of its own, which no signal to this command cuts short."""
+    checksum = sum_config(orders.read().object(path).config)
+    call = Dialogue(orders.reach(node, 4 * orders.seconds), swap_containers, path, checksum, is_beside, unless, orders.seconds)
     try:
-        read_answer(node, done.out, done.words)
+        call.await_result()
+    except Unreached as error:
+        raise ApplyError(f"{path}: the connection has failed during the update: {error}") from error
     except HaError as error:
         raise ApplyError(f"{path} on {error}") from error
+    finally:
+        call.close(END_SECONDS)
+
+
+@answerable
+def swap_containers(host: Host, path: str, checksum: str, is_beside: bool, unless: Sequence[str], seconds: float) -> None:
+    """Replace a service's containers on this node by those of the config with this checksum, unless these ones run."""
+    orders = Orders(seconds, lambda line: None, host)
+
+    def is_ready() -> bool:
+        service = orders.read().object(path)
+        return sum_config(service.config) == checksum and orders.local in service.instances and service.instances[orders.local].frozen
+
+    if not host.wait(is_ready, LOAD_SECONDS, 0.1):
+        raise NotConverged(f"the agent has not frozen the instance and loaded its config after {LOAD_SECONDS:g} s; repeat this command")
+    work = Swap(path, orders)
+    work.prepare(is_beside)
+    if work.has_containers(unless):
+        return
+    if is_beside:
+        work.replace_beside()
+    else:
+        work.replace_in_place()
 
 
 def _reserve_address(service: Object, orders: Orders) -> None:

@@ -8,12 +8,15 @@ from dataclasses import replace
 from typing import Optional
 
 from osvc_ha.cluster.bindings import Login
+from osvc_ha.host import Host
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.logins import read_login
 from osvc_ha.plugins.operations import Operations, Result
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.target import Target, Whereabouts
+from osvc_ha.plugins.terminal.targets import open_target
 
 from . import SYSTEM
 from .client import logins
@@ -48,7 +51,7 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
     # With `finish` too, because the run before it may have ended before this part.
     for node in cluster.members(target.path) if yes else ():
         say(f"writing the files on {node}")
-        target.ask(node, ("rotate-password", target.path, "--step", "use"), _generations(known.values()), seconds)
+        target.reach(node, seconds).ask(use_logins, target.locate(node), _generations(known.values()))
     for name, login in due.items() if yes and finish else ():
         logins.retire(wanted.with_login[name], login.generation - 1, config, host)
         logins.publish(wanted.with_login[name], replace(login, rotating=False), config, host)
@@ -61,14 +64,15 @@ def _generations(known: Iterable[Optional[Login]]) -> str:
     return " ".join(str(login.generation) for login in known if login)
 
 
-def use(target: Target, generations: str) -> None:
+@answerable
+def use_logins(host: Host, where: Whereabouts, generations: str) -> None:
     """Write this node's files, as soon as its agent has the new logins."""
+    target = open_target(where)
     cluster = target.read()
-    host = target.host
     bindings = [binding for binding in desired(target.config, cluster, Verb.START).bindings if binding.login]
     if not host.wait(lambda: _generations(read_login(binding, host) for binding in bindings) == generations, 30.0, 0.2):
         raise ApplyError(f"the agent on {cluster.local} has not got the new logins; repeat this command")
     reconcile(SYSTEM, target.config, cluster, Verb.PROVISION, host)
 
 
-OPERATIONS = Operations(logins=(rotate, use))
+OPERATIONS = Operations(logins=rotate)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
@@ -16,12 +15,13 @@ from osvc_ha.agents import service_login
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.rolling import order_nodes, restart_instances
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.target import Target, Whereabouts
 from osvc_ha.plugins.terminal import options, shape
-from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service, open_target
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import keys_in, peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
@@ -35,28 +35,20 @@ from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forc
 # first has ended, so a node that has only the new key proves that the first is over.
 
 WANTED = "write `openssl rand -base64 756` into it"
-OLD = "old"
-NEW = "new"
 
 
 @click.command("rotate-keyfile")
 @click.option("--new", "file", type=click.Path(path_type=Path), help="A file (mode 0600) with the new key.")
-@click.option("--step", type=click.Choice(["check", "store"]), hidden=True)
 @PATIENCE
 @shape.confirmed
-@of_service(stays=lambda own: own["step"])
-def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: bool, form: str) -> None:
+@of_service()
+def rotate_keyfile(target: Target, file: Path, seconds: int, yes: bool, form: str) -> None:
     """Give the members of SERVICE the key in the file of --new, by two rolling restarts. Repeat the command if it was interrupted.
 
     \b
     osvc-ha mongo rotate-keyfile prod/svc/mongo --new /root/new --yes
     """
-    if not getattr(target.config, "keyfile", ""):
-        raise ConfigError(f"{target.path}: is no service of mongo with a keyfile; name another")
-    own = Path(target.config.keyfile).resolve()
-    keys = keys_in(read_secret("keyfile", own, target.host, "copy it from another node"))
-    if step:
-        return click.echo(_step_here(target, step, own, keys, sys.stdin.read()))
+    keys = _read_keys(_locate_keyfile(target), target.host)
     if not file:
         raise ConfigError("--new is missing; name a file with the new key")
     new = "".join(read_secret("--new", file, target.host, WANTED).split())
@@ -64,39 +56,49 @@ def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: boo
     if not re.fullmatch(r"[A-Za-z0-9+/=]{6,1024}", new):
         raise ConfigError(f"--new {file}: has not 6 to 1024 characters of base64; {WANTED}")
     nodes = order_nodes(target)
-    rounds = {} if NEW in _everywhere(target, "check", new) else {"both keys": f'["{keys[0]}", "{new}"]'}
+    scope = target.read().object(target.path).scope
+    have_only_new = [target.reach(node).ask(has_only_key, target.locate(node), new) for node in scope]
+    rounds = {} if any(have_only_new) else {"both keys": f'["{keys[0]}", "{new}"]'}
     rounds["the new key alone"] = new
     for text in rounds.values() if yes else ():
         if target.config.keyfile in service_login.files_of(target.path):
             service_login.change(target.path, text, target.host, service_login.KEYFILE)
-        _everywhere(target, "store", text)
+        for node in scope:
+            target.reach(node).ask(store_keys, target.locate(node), text)
         for node in nodes:
             restart_instances(target, node, seconds)
     lines = [f"each member restarts with {name}" for name in rounds]
     return shape.show(form, {"steps": list(rounds), "done": yes}, [*lines, "done" if yes else shape.UNCONFIRMED])
 
 
-def _everywhere(target: Target, step: str, text: str) -> list[str]:
-    answers = []
-    for node in target.read().object(target.path).scope:
-        try:
-            answers.append(target.ask(node, ("mongo", "rotate-keyfile", target.path, "--step", step), f"{text}\n"))
-        except ApplyError as error:
-            raise ApplyError(f"{node}: {error}") from error
-    return answers
+def _locate_keyfile(target: Target) -> Path:
+    if not getattr(target.config, "keyfile", ""):
+        raise ConfigError(f"{target.path}: is no service of mongo with a keyfile; name another")
+    return Path(target.config.keyfile).resolve()
 
 
-def _step_here(target: Target, step: str, own: Path, keys: list[str], text: str) -> str:
-    if step == "store":
-        if not text.endswith("\n"):
-            raise ApplyError("the key has not arrived whole; repeat this command")
-        # In a container, mongod reads this very file.
-        owner = own.stat()
-        target.host.replace(own, text, 0o400)
-        os.chown(own, owner.st_uid, owner.st_gid)
-    elif keys[1:] not in ([], keys_in(text)):
-        raise UnsafePlan(f"{own} has a second key from another rotation; end that one first")
-    return NEW if keys == keys_in(text) else OLD
+def _read_keys(file: Path, host: Host) -> list[str]:
+    return keys_in(read_secret("keyfile", file, host, "copy it from another node"))
+
+
+@answerable
+def has_only_key(host: Host, where: Whereabouts, key: str) -> bool:
+    """Is this the only key in this node's keyfile? UnsafePlan if the file has a second key, and that is another one."""
+    file = _locate_keyfile(open_target(where))
+    keys = _read_keys(file, host)
+    if keys[1:] not in ([], [key]):
+        raise UnsafePlan(f"{file} has a second key from another rotation; end that one first")
+    return keys == [key]
+
+
+@answerable
+def store_keys(host: Host, where: Whereabouts, text: str) -> None:
+    """Replace this node's keyfile."""
+    file = _locate_keyfile(open_target(where))
+    # In a container, mongod reads this very file.
+    owner = file.stat()
+    host.replace(file, f"{text}\n", 0o400)
+    os.chown(file, owner.st_uid, owner.st_gid)
 
 
 FORCE_SECONDS = 30.0

@@ -1,8 +1,9 @@
 """osvc-ha backup, where no server is needed: other nodes, and mistakes."""
 
-import json
-
 import pytest
+
+from osvc_ha.planner.errors import ConfigError
+from tests.support.calls.answers import answer_with, fail_with
 
 PATH = "prod/svc/db"
 
@@ -19,19 +20,19 @@ def backup(osvc_ha, snapshot, document, tmp_path):
     return lambda *words: osvc_ha("backup", *words, "--snapshot", snapshot())
 
 
-def answering(tmp_path, document):
+def answering(tmp_path, done):
     """A --via whose node greets, and then prints this."""
-    (tmp_path / "answer").write_text("Welcome {\n" + json.dumps(document, indent=2))
+    (tmp_path / "answer").write_text(done.out)
     return f"--via=sh -c 'cat {tmp_path}/answer'"
 
 
 def test_a_node_outside_the_service_asks_one_inside(backup, tmp_path):
     """Its errors keep their exit codes, and a node that takes none is never a success."""
-    done = backup(PATH, answering(tmp_path, {"node": "n2", "backup": "/b/1.rdb"}))
+    done = backup(PATH, answering(tmp_path, answer_with({"node": "n2", "backup": "/b/1.rdb"})))
     assert (done.code, done.out) == (0, "/b/1.rdb on n2 is complete\n")
-    done = backup(PATH, answering(tmp_path, {"error": {"kind": "config", "message": "mongodump: not found"}}))
+    done = backup(PATH, answering(tmp_path, fail_with(ConfigError, "mongodump: not found")))
     assert (done.code, done.err) == (2, "osvc-ha: n2: mongodump: not found\n")
-    assert backup(PATH, answering(tmp_path, {"node": "n2", "backup": None})).code == 5
+    assert backup(PATH, answering(tmp_path, answer_with({"node": "n2", "backup": None}))).code == 5
     assert backup(PATH, "--via=false").code == backup(PATH, "--list", "--via=false").code == 3
 
 

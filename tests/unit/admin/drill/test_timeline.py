@@ -13,7 +13,8 @@ from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.planner.registry import find_systems, load_system
 from osvc_ha.plugins.drills import load_drill
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.target import Route, Target
+from tests.support.calls.answers import answer_with
 
 PATH = "prod/svc/db"
 PIECES = ['{"at":', '{"t":{"$date":', "1e999", "[", "}", " ", "2026-01-01 10:00:00,000 ", "1:X 01 Jan 2026 10:00:00.000 # ", "\n"]
@@ -31,7 +32,7 @@ def target_of(name, folder):
         replace(config, directory=str(folder)),
         lambda: cluster,
         True,
-        lambda node, words: ["cat", str(folder / node)],
+        Route("n1", "drill", f"sh -c 'cat {folder}/{{node}}'"),
         None,
         Host(),
     )
@@ -55,7 +56,7 @@ def test_a_clock_that_is_ahead_does_not_change_the_order(tmp_path):
     """And a node that answers something else is named."""
     now = time.time()
     for node, ahead, ago in (("n1", 600, 50), ("n2", 0, 10)):
-        (tmp_path / node).write_text(json.dumps({"now": now + ahead, "events": [[now + ahead - ago, node, "", ""]]}))
+        (tmp_path / node).write_text(answer_with([[[now + ahead - ago, node, "", ""]], now + ahead]).out)
     (tmp_path / "n3").write_text("Welcome")
     events, notes = all_events(target_of("redis", tmp_path))
     assert [one.node for one in events] == ["n1", "n2"] and "clock of n1" in notes[0] and "n3 are missing" in notes[-1]
