@@ -109,7 +109,7 @@ class Access(NamedTuple):
     def digest(self) -> str:
         """Changes with everything that the store has to be told."""
         told = (self.store.path, self.store.identity, self.database, self.owner, self.binding.extensions, self.binding.read_only)
-        # A binding without these keeps the digest that nodes of an older version compute.
+        # Left out where unused. Logins have stored that digest, and with another one each would be granted again.
         extras = (self.more, self.binding.rights) if self.more or self.binding.rights else ()
         return hashlib.sha256(repr((*told, *extras)).encode()).hexdigest()[:16]
 

@@ -1,8 +1,7 @@
 """Shows a container's folder to a program that opens files by their paths, such as rsync.
 
 The program gets a mount namespace of its own. There the folder is mounted again, so that the kernel follows none of its symbolic links,
-opens none of its devices, and runs none of its files. That needs only bash and util-linux, so it also works through ssh on a node with an
-earlier osvc_ha.
+opens none of its devices, and runs none of its files. That needs only bash and util-linux.
 """
 
 from __future__ import annotations

@@ -20,6 +20,7 @@ def deploy(lab):
     """On agent 2.1, the hook's section is that of an earlier release until the second install."""
     if lab.agent.version == "2.1":
         lab.shell("n1", spelled("2.1", "cluster_set", "hook#osvc_ha_rejoin.events=hb_beating monitor_started node_freeze"))
+        lab.shell("n1", "rm /var/lib/osvc_ha/migrations.json")
         lab.install("n1")
     lab.order("n1", "quorum", value="true")
     of_each(lambda node: lab.shell(node, spelled(lab.agent.version, "node_set", "node.rejoin_grace_period=8s")), lab.names)

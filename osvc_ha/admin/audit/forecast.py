@@ -214,7 +214,7 @@ class Forecast:
                 return theirs
         if leader != lost:
             return Effect(GOES_ON, left)
-        # The profile in an older snapshot lacks the trait. Without synchronous commits, `auto` means off.
+        # A snapshot's profile may lack the trait. Without synchronous commits, `auto` means off.
         off_in_env = "node_silence" in service.env and is_silence_off(system, service.env["node_silence"])
         with_silence, without_silence = GROUPS[system]
         seconds = without_silence if profile.no_silence or profile.asynchronous or off_in_env else with_silence

@@ -77,7 +77,7 @@ def find_node_in(host: str, cluster: Cluster) -> Optional[str]:
 def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
     """Read the audit's field of a snapshot. ObserveError for a value of a wrong type.
 
-    An older snapshot has none, and only a part of each config.
+    A snapshot without it has only a part of each config.
     """
     known = some(document, "snapshot: ", FIELD)
     if not known:

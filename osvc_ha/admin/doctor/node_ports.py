@@ -50,5 +50,5 @@ def _list_keywords(service: Object, ports: Sequence[str]) -> Iterator[str]:
     yield f"env.{NODES_ONLY}={' '.join((*read_words(service, NODES_ONLY), *ports))}"
     first = min(rid for rid in service.config if rid.startswith(RESOURCE_PREFIX))
     if not tuple(values_of(service, "application", "engine")) and "pre_start" not in service.config[first]:
-        # After a boot the container may start before the ingress. A blocking trigger would fail on a node with an older version.
+        # After a boot the container may start before the ingress. The trigger does not block, so that this fix stops no start.
         yield f"{first}.pre_start={PROGRAM} close-ports {service.path}"

@@ -12,7 +12,6 @@ from pathlib import Path, PurePath
 from typing import Dict, Tuple
 
 from osvc_ha.admin.install.state import BROKEN, EVENTS, HOOK, LABEL, REJOIN, Actual, Desired, Found, Places, rejoin_section
-from osvc_ha.cluster.freezes import PEER_LOST
 from osvc_ha.planner.types import Plan, Step
 
 ABSENT = Found("absent")
@@ -126,9 +125,6 @@ def _tell(actual: Actual, wanted: Desired) -> Iterator[Step]:
     if wanted.events and not agent.hook and not agent.rejoin:
         why = "missing in the cluster's config; with it a majority of the nodes comes back by itself after a blackout"
         yield Step("hook-rejoin", f"[{REJOIN}]", why, rejoin_section(agent.version, Path(wanted.command).parent))
-    if wanted.events and agent.version == "2.1" and (events := agent.rejoin.get("events")) and PEER_LOST not in events.split():
-        why = f"lacks the event {PEER_LOST}; without it a node keeps its services after all other nodes have shut down"
-        yield Step("hook-rejoin", f"[{REJOIN}]", why, (("events", f"{PEER_LOST} {events}"),))
     if wanted.gone and agent.rejoin and agent.others == ():
         yield Step("unhook", f"[{REJOIN}]", "no other node has osvc_ha")
     if wanted.events:

@@ -19,7 +19,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.records import DamagedRecord, Format, OtherFormat
 
 JOBS = DIRECTORY / "jobs"
-# The command that has the node process compare one job with its file. Every version knows it.
+# The command that has the node process compare one job with its file.
 SYNC = "sync-job"
 
 

@@ -144,7 +144,7 @@ def _files(actual: Actual, desired: Desired) -> Iterator[Step]:
     gone = [name for name in actual.files.keys() - wanted.keys() if name.startswith(BINDINGS) or name == PROXY]
     changed = {**dict.fromkeys(gone), **{name: text for name, text in wanted.items() if actual.files.get(name) != text}}
     if actual.started and desired.verb is Verb.START and changed.keys() == {HOSTS} and HOSTS in actual.files:
-        # A running container keeps its hosts file, so that of an earlier version is no reason for a warning.
+        # A running container keeps its hosts file, so a difference there is no reason for a warning.
         changed = {}
     if changed or not actual.group:
         yield Step("write", desired.config.directory, "the application's files differ from its bindings", payload=json.dumps(changed))

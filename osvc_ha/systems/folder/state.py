@@ -45,7 +45,7 @@ class Record(NamedTuple):
     """Describes one node. promised: it takes nothing from an earlier term. filled: ``data`` is not empty.
 
     age: seconds since its copy was last known to be current. aside: the folders with what it has set aside.
-    clock: its time of day; None from an earlier release.
+    clock: its time of day; None if it has not told one.
     The rest is for snapshots. snapshots: the whole ones that it has. damage: why it has no copy. warnings: about its file system.
     """
 
@@ -118,7 +118,7 @@ class Desired:
 
     @property
     def orders(self) -> str:
-        """What a sender reads at its start. For copies it is what earlier versions wrote, so that an upgrade restarts no sender."""
+        """What a sender reads at its start. It has only what the sender uses, because each difference restarts that sender."""
         unused = ("max_age", "allow_start_alone", "" if self.config.by_snapshots else "method")
         config = {name: value for name, value in asdict(self.config).items() if name not in unused}
         return json.dumps({"config": config, "peers": self.peers}, sort_keys=True)

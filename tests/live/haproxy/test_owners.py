@@ -158,7 +158,7 @@ def test_the_same_service_of_another_cluster_is_another(pair) -> None:
 
 
 def test_a_mark_without_a_cluster_is_ours(pair) -> None:
-    """An earlier version wrote the path alone: what runs goes on, and a stop ends it."""
+    """A cluster without an id writes the path alone: what runs goes on, and a stop ends it."""
     pair.at(FIRST).start()
     worker = pair.front.worker()
     for mark in pair.front.config.marks.values():

@@ -65,7 +65,7 @@ def establish(access: Access, login: Login, config: Config, host: Host) -> None:
 
 
 def read_stores(binding: Binding, login: Login, host: Host) -> Tuple[str, ...]:
-    """Return the stores that may have a login. Of one that an earlier version has made, only the scheme in its URI is known."""
+    """Return the stores that may have a login. Where its record names none, the scheme in its URI stands for them."""
     if login.stores or not login.granted:
         return login.stores
     return (service_login.Sec(binding.sec, host).read_plain("uri").partition(":")[0],)

@@ -195,7 +195,7 @@ def _check(monitor: Row) -> str:
         return written
     kind = str(monitor.get("type") or "http")
     path = str(monitor.get("path") or "") if kind != "tcp" else ""
-    # Made by an earlier version: return a value that is not wanted, so that the plan updates it.
+    # Without the header a proxy answers 404. Such a value is never wanted, so the plan updates the monitor.
     host = "" if kind == "tcp" or (monitor.get("header") or {}).get("Host") else ",no-Host-header"
     return f"{kind}:{monitor.get('port') or USUAL_PORT.get(kind, 0)}{path if path != '/' else ''}{host}"
 

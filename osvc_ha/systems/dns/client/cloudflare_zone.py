@@ -32,7 +32,7 @@ class Zone:
     """One zone. batch_limit: the maximum number of changes in a batch, 0 if unknown. ours: ids of records, sorted.
 
     balanced: the zone has or had load balancers of ours, so they have to be read even when none is wanted.
-    status: Cloudflare's state of the zone. asked: when it was read, in seconds since the epoch; 0 in a file of an earlier version.
+    status: Cloudflare's state of the zone. asked: when it was read, in seconds since the epoch.
     """
 
     name: str

@@ -15,7 +15,7 @@ A mark outlives whoever wrote it, so it counts only while there is evidence for 
 - The agent does not know our own service yet. Then it may not know the owner yet either.
 
 Otherwise the owner was purged or has moved away. START then takes the paths over, with an HAProxy that still runs there. STOP and
-UNPROVISION never do: they end only what is their own. Without a mark (an earlier version wrote none) any service may use the paths.
+UNPROVISION never do: they end only what is their own. Without a mark any service may use the paths.
 Commands that name no service, such as `osvc-ha apply`, look at no mark and write none.
 
 Files
@@ -58,8 +58,7 @@ SHAPES: Mapping[str, re.Pattern[str]] = {
 def owner_in(mark: Optional[str], cluster: str) -> str:
     """Return the service that a mark names, with its cluster if that is another one; "" when there is no mark.
 
-    Half a mark (its line has no end) and garbage count as no mark. One without a cluster's id, from an earlier version or a cluster
-    without one, is of this cluster.
+    Half a mark (its line has no end) and garbage count as no mark. One without an id is of this cluster, which may have none.
     """
     line, end, rest = (mark or "").partition("\n")
     id_, space, name = line.rpartition(" ")
@@ -133,7 +132,7 @@ def of_strangers(actual: Actual) -> str:
 def claim(actual: Actual, desired: Desired) -> Tuple[Step, ...]:
     """Return the step that marks the paths, unless they are marked.
 
-    FOLLOW marks only an HAProxy that runs, which an earlier version started.
+    FOLLOW marks only an HAProxy that runs: its marks are lost, or `osvc-ha apply` has started it.
     """
     service = desired.service
     owners = actual.owners

@@ -28,7 +28,7 @@ def rendered(config: Config, name: str, others: Iterable[str], host: Host) -> st
 
 
 def is_rendered(text: str, config: Config, name: str, given: Optional[Tree] = None) -> bool:
-    """Is it what these keywords made, whatever the certificate, the names and osvc_ha's own version were then?"""
+    """Is it what these keywords made, with any certificate, names and RECONNECTS? A mongod keeps the file of its start."""
     return any(text == render_mongod(config, name, *then, given=given) for then in _HISTORIES)
 
 

@@ -26,7 +26,7 @@ def render_mongod(
     """Return mongod.conf, as YAML. host: the member's own name, without port. It has no secret, only the path of the keyfile.
 
     ipv6: a name resolves to IPv6 addresses only. withhold: the certificate is for servers only, so mongod shows it to no other member.
-    reconnects: with RECONNECTS, which a file of an earlier version of osvc_ha lacks. given: the file of the keyword `settings`.
+    reconnects: with RECONNECTS. given: the file of the keyword `settings`.
     """
     tree: Tree = {
         "replication": {"replSetName": config.replica_set, "oplogSizeMB": config.oplog_mb},

@@ -174,7 +174,7 @@ def _back_up(desired: Desired, step: Step, host: Host) -> None:
 
 
 def other_owner(own: Stanza, actual: Actual, desired: Desired) -> str:
-    """Return whose the stanza is, in words; "" when it is unused or this service's. An older backup does not name its service."""
+    """Return whose the stanza is, in words; "" when it is unused or this service's. Not every backup names its service."""
     if own.owner or not own.backups:
         return "" if own.owner in ("", desired.owner) else f"belongs to {own.owner}"
     known = own.name == short_name(desired.config.path) or actual.stored.raw.get(INITIALIZE) == own.backups[-1].system

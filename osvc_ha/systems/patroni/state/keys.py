@@ -120,7 +120,7 @@ class Stored:
 
     @property
     def source(self) -> Optional[Source]:
-        """None when an earlier version has ordered the restore."""
+        """The backup that the ordered restore reads; None if the order names none."""
         return Source(**self.document(SOURCE)) if set(self.document(SOURCE)) == set(Source._fields) else None
 
     @property

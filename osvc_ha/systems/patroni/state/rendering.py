@@ -97,7 +97,7 @@ def _etcd_members(actual: Actual, desired: Desired) -> Document:
 
     It then learns of new members only at its next start, so the list must already survive a lost member.
     """
-    # A running Patroni would ignore the change, so its file stays as an earlier release has written it.
+    # A running Patroni would ignore the change, so its file stays without use_proxies until its next start.
     unchanged = actual.pid and '"use_proxies"' not in actual.files.get(YML, "")
     if unchanged or desired.local not in desired.etcd or len(desired.etcd) < 3:
         return {"hosts": list(desired.etcd.values())}

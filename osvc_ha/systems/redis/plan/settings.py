@@ -130,7 +130,7 @@ def bound_users(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def upgrade_users(actual: Actual, desired: Desired) -> Iterator[Step]:
-    """Plan that logins from an older osvc_ha get today's default rights. The store does this, so no application waits or restarts."""
+    """Plan that logins without a fingerprint get the default rights. The store does this, so no application waits or restarts."""
     bound = actual.read_back.bound
     node = actual.local
     for user, hashes in bound.get(node, {}).items() if actual.masters() == (node,) else ():

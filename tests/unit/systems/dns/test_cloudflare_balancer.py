@@ -149,7 +149,7 @@ def test_the_rights_of_load_balancing_are_named(lab):
 
 
 def test_a_monitor_asks_for_the_service_by_its_name(lab):
-    """A proxy on the origin answers 404 to whoever does not; a monitor of an earlier version is put right."""
+    """A proxy on the origin answers 404 to whoever does not; a monitor without the header is put right."""
     wanted = balancer("n1=203.0.113.1 monitor=http:80/up")
     provider, _ = made(lab, wanted.value)
     (monitor,) = kept(lab, "monitors")

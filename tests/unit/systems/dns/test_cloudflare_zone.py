@@ -33,7 +33,7 @@ def test_of_two_zones_with_one_name_the_active_one_is_written(lab, status):
 
 
 def test_a_zone_that_moves_away_is_noticed(lab):
-    """What is remembered of it holds for an hour, and in a file of an earlier version not at all."""
+    """What is remembered of it holds for an hour, and in a file without its time not at all."""
     provider = lab.provider()
     provider.listing()
     active = twin(lab, "moved")

@@ -87,5 +87,5 @@ def test_the_same_path_in_another_cluster_is_another_service() -> None:
 
 @pytest.mark.parametrize(("mark", "cluster"), [(f"{FIRST}\n", HERE), (f"{HERE} {FIRST}\n", ""), (mark_of(FIRST, ""), HERE)])
 def test_a_mark_without_an_id_and_a_reader_without_one_know_only_the_path(mark: str, cluster: str) -> None:
-    """An earlier version wrote the path alone: after an upgrade its paths are still its own."""
+    """A cluster without an id writes the path alone. When it has one, its paths are still its own."""
     assert owner_in(mark, cluster) == FIRST
