@@ -58,7 +58,7 @@ def find_places() -> Places:
         raise ConfigError(f"program osvc-ha not found in {', '.join(str(file.parent) for file in _programs())}; install it with pip")
     files = sorted(_below(share, "hooks", "service_templates/2.1", "service_templates/3"))
     # The pages that messages name as docs/…. One link is enough, because no program imports them.
-    manual = ["docs"] if (share / "docs" / "install.md").is_file() else []
+    manual = ["docs", "CHANGELOG.md"] if (share / "docs" / "install.md").is_file() else []
     return Places(program, package, share, (*manual, *files), site_drivers(package), command=_command())
 
 

@@ -45,6 +45,7 @@ def test_the_manual_is_installed(source: Path, tmp_path: Path) -> None:
     """As it is in the tree, so that its links lead somewhere."""
     build(source, "install_data", f"--install-dir={tmp_path}")
     assert pages(tmp_path / "share" / "osvc-ha" / "docs") == pages(TREE / "docs")
+    assert (tmp_path / "share" / "osvc-ha" / "CHANGELOG.md").is_file()
 
 
 def test_the_source_archive_can_be_installed_from(source: Path, tmp_path: Path) -> None:
