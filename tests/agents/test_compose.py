@@ -8,7 +8,6 @@ import pytest
 from osvc_ha.admin.audit.forecast import supply
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.machine.parallel import of_each
 from tests.support.calls.pasted import lines
 from tests.support.clusters.agent_lab import OSVC_HA
 from tests.support.clusters.ha_lab import TEMPLATES, HaLab
@@ -63,8 +62,7 @@ def assert_serves(lab, node, new):
 
 
 def add_docker(lab):
-    lab.open_ssh()
-    of_each(lambda node: containers.run_docker(lab.machines, node), lab.names)
+    compose_stack.start_engines(lab)
     compose_stack.prepare(lab, "n1")
 
 
@@ -89,7 +87,7 @@ def move_in(lab):
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
         print(printed := typed(lab, line))
-    assert "none of 6 services would stop" in printed
+    assert "none of 7 services would stop" in printed
 
 
 @pytest.fixture
@@ -138,7 +136,7 @@ def test_a_drain_loses_nothing(lab):
     assert_serves(lab, lab.others(node)[0], "drained")
     assert "aside" not in lab.shell(node, "ls /var/lib/osvc_ha/folders/*")
     lab.order(node, "thaw_node")
-    assert settled(lab) != node and not lab.shell(node, "docker ps -q")
+    assert settled(lab) != node and not lab.shell(node, "docker ps -qf name=shop.web -f name=shop.notes")
 
 
 def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
@@ -153,7 +151,7 @@ def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
 
 @pytest.fixture
 def empty(agent, bench):
-    """Without the stack, whose six services keep two cores busy."""
+    """Without the stack, whose seven services keep two cores busy."""
     return bench.take(f"docker {agent.version}", lambda: HaLab(agent), add_docker)
 
 

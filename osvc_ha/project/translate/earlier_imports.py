@@ -14,7 +14,7 @@ from osvc_ha.planner.errors import UnsafePlan
 
 from .project import SPAN, Choices
 
-STEPS = 'follow "Earlier imports" in docs/upgrade.md'
+STEPS = 'follow docs/upgrade.md, "Earlier imports"'
 
 
 def refuse_earlier_import(name: str, choices: Choices, services: Collection[Object]) -> None:

@@ -1,23 +1,19 @@
-"""A Compose project with data on a lab node. Its images are nearly empty, and mount their programs from the node."""
+"""A Compose project with data on a lab node. The application's image is nearly empty, and mounts its programs from the node."""
 
 import json
 import random
+import shlex
+import shutil
 import sys
 from pathlib import Path
+
+from osvc_ha.machine.parallel import of_each
+from tests.support.nodes import containers
+from tests.support.nodes.private_engine import Engine
 
 COMPOSE = str(Path(sys.executable).with_name("docker-compose"))
 HOME = "/root/shop"
 PASSWORD = "old-Secret-of-the-shop"
-# As the usual image does it: another owner, superuser and locale than the node's.
-POSTGRES = """export LOCPATH=/locale; D=/var/lib/postgresql/data; as="setpriv --reuid 999 --regid 999 --clear-groups"
-if [ ! -e $D/PG_VERSION ]; then
-    chown 999 $D; echo "$POSTGRES_PASSWORD" >/tmp/password
-    $as initdb -N -D $D -U $POSTGRES_USER --pwfile /tmp/password --locale xx_XX.utf8
-    echo "CREATE DATABASE $POSTGRES_USER" | $as postgres --single -D $D postgres
-    echo 'host all all all md5' >>$D/pg_hba.conf
-fi
-exec $as postgres -D $D -h '*'
-"""
 PAGES = {
     "order": """{ psql -qc "CREATE TABLE IF NOT EXISTS orders (name text); INSERT INTO orders VALUES ('$QUERY_STRING')" \
         "$DATABASE_URL" && redis-cli -h redis sadd orders $QUERY_STRING && touch /uploads/$QUERY_STRING; } >&2
@@ -26,13 +22,9 @@ PAGES = {
 d.executescript('PRAGMA journal_mode = WAL; CREATE TABLE IF NOT EXISTS notes (text UNIQUE)')
 d.execute('REPLACE INTO notes VALUES (?)', ['$QUERY_STRING']); print(*(row[0] for row in d.execute('SELECT * FROM notes')))" """,
 }
-IMAGES = """set -e; cd /root/image; for name in bin lib lib64; do ln -sfn usr/$name $name; done
-mkdir -p etc locale var/run; mkdir -pm 1777 tmp var/run/postgresql; cp -r /usr/lib/locale/C.utf8 locale/xx_XX.utf8; chmod +x www/cgi-bin/*
-printf 'root:x:0:0::/:\\npostgres:x:999:999::/:\\n' >etc/passwd
-make() { tar -c . | docker import -c "ENV PATH=$(ls -d /usr/lib/postgresql/*/bin):/bin" -c "CMD $2" - $1; }
-make postgres:15 '["sh", "/postgres"]'
-make redis:7 '["redis-server", "--dir", "/data", "--protected-mode", "no"]'
-make shop:1 '["busybox", "httpd", "-f", "-h", "/www"]'
+IMAGE = """set -e; cd /root/image; for name in bin lib lib64; do ln -sfn usr/$name $name; done
+mkdir -pm 1777 tmp; chmod +x www/cgi-bin/*
+tar -c . | docker import -c "ENV PATH=$(ls -d /usr/lib/postgresql/*/bin):/bin" -c 'CMD ["busybox", "httpd", "-f", "-h", "/www"]' - shop:1
 """
 STACK = """x-app: &app {image: "shop:1", init: true, restart: always}
 services:
@@ -54,11 +46,13 @@ services:
     volumes: [/usr:/usr:ro, notes:/data]
   db:
     image: postgres:15
-    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD: "${DB_PASSWORD}"}
-    volumes: [/usr:/usr:ro, db:/var/lib/postgresql/data]
+    command: [postgres]
+    environment: {POSTGRES_USER: shop, POSTGRES_DB: shop, POSTGRES_PASSWORD: "${DB_PASSWORD}"}
+    volumes: [db:/var/lib/postgresql/data]
   redis:
     image: redis:7
-    volumes: [/usr:/usr:ro, redis:/data]
+    command: [redis-server, --protected-mode, "no", --appendonly, "yes"]
+    volumes: [redis:/data]
 volumes: {notes: , db: , redis: }
 """
 PIECES = [
@@ -99,20 +93,47 @@ def override():
     return json.dumps(document).replace("$", "$$")
 
 
-def prepare(lab, node):
-    """Write the project, and make its images."""
-    files = {f"/root/image/www/cgi-bin/{name}": f"#!/bin/sh\necho\n{text}\n" for name, text in PAGES.items()}
-    files.update({"/root/image/postgres": POSTGRES, f"{HOME}/compose.yml": STACK, f"{HOME}/compose.override.yml": override()})
-    for path, text in {**files, f"{HOME}/.env": f'DB_PASSWORD={PASSWORD}\nTOKEN="two\\nlines=2"\n'}.items():
+def write_files(lab, node, files):
+    for path, text in files.items():
         lab.file(node, path).parent.mkdir(parents=True, exist_ok=True)
         lab.file(node, path).write_text(text)
-    lab.shell(node, IMAGES)
+
+
+def start_engines(lab):
+    """Their files are in memory, where an overlay can be made of them. Otherwise each container would be a copy of its image."""
+
+    def start(node):
+        lab.shell(node, f"mount --mkdir -t tmpfs images /var/lib/docker; ln -s {Path(COMPOSE).with_name('patroni')} /usr/local/bin")
+        containers.run_docker(lab.machines, node)
+
+    lab.open_ssh()
+    of_each(start, lab.names)
+
+
+def make_images(lab, node, pages):
+    """Make the images of the application with these pages, of PostgreSQL and of Redis. Return the node's engine."""
+    write_files(lab, node, {f"/root/image/www/cgi-bin/{name}": f"#!/bin/sh\necho\n{text}\n" for name, text in pages.items()})
+    lab.shell(node, IMAGE)
+    program = lab.file(node, "/root/docker")
+    program.write_text(f'#!/bin/sh\nexec {shlex.join(lab.machines._on(node, {}))} docker "$@"\n')
+    program.chmod(0o755)
+    engine = Engine(program)
+    engine.make_postgres("postgres:15")
+    engine.make_bare_image("redis:7", *map(shutil.which, ("redis-server", "redis-cli", "sh", "rm")))
+    return engine
+
+
+def prepare(lab, node):
+    """Write the project, and make its images."""
+    variables = f'DB_PASSWORD={PASSWORD}\nTOKEN="two\\nlines=2"\n'
+    write_files(lab, node, {f"{HOME}/compose.yml": STACK, f"{HOME}/compose.override.yml": override(), f"{HOME}/.env": variables})
+    make_images(lab, node, PAGES)
 
 
 def seen_by(lab, node, container):
-    """The container's command, variables, labels and files. The login is meant to change, and agent 3 adds variables."""
+    """The container's command, variables, labels and files. Agent 3 adds variables."""
     [found] = json.loads(lab.shell(node, f"docker inspect {container}"))
-    variables = sorted(pair for pair in found["Config"]["Env"] if not pair.startswith(("PGUSER", "PGPASSWORD", "OPENSVC_")))
+    variables = sorted(pair for pair in found["Config"]["Env"] if not pair.startswith("OPENSVC_"))
     labels = {name: text for name, text in found["Config"]["Labels"].items() if not name.startswith("com.")}
     return (
         found["Path"],
