@@ -30,6 +30,7 @@ from osvc_ha.project.backup import staging
 from osvc_ha.project.backup.gathering import find_holder, gather_parts
 from osvc_ha.project.containers import DOCKER, RUNNING, list_rows
 from osvc_ha.project.records import Place, Record, read_record
+from osvc_ha.project.translate.earlier_imports import STEPS
 
 
 @click.command()
@@ -54,7 +55,7 @@ def command(project: str, here: bool, seconds: int, yes: bool, form: str) -> Non
     record = read_record(project, orders.host)
     members = list_members(project, cluster)
     if record.refusal:
-        raise UnsafePlan(f"{record.refusal}; dump that store and load it into the container, and run `osvc-ha remove {project}`")
+        raise UnsafePlan(f"{record.refusal}; {STEPS}, up to the new import")
     removal.refuse_removal(members, cluster)
     go_on_at(record.home, here, orders)
     holders = {place: find_holder(place, record, orders) for place in record.places if _has_to_move(place, record, orders)}

@@ -19,18 +19,19 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings, take_lock
 from osvc_ha.cli.projects import go_on_at, spell_size
+from osvc_ha.cluster.networks import PORT
 from osvc_ha.cluster.projects import list_members, list_projects
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, UnsafePlan
 from osvc_ha.plugins.terminal import shape
-from osvc_ha.project.apply import adopting, output, removal, returning
+from osvc_ha.project.apply import adopting, networking, output, removal, returning
 from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.node_folders import restore_node_folders
 from osvc_ha.project.backup import points, repositories, staging
 from osvc_ha.project.backup.settings import Settings, choose_nodes, find_settings, schedule_backups, store_settings
 from osvc_ha.project.records import Record, find_record
 from osvc_ha.project.translate import renaming
-from osvc_ha.project.translate.project import allowed
+from osvc_ha.project.translate.project import SPAN, allowed
 
 OWN = ("repository", "credentials", "password_file", "point", "name", "directory")
 SHARED = ("here", "seconds", "yes")
@@ -73,12 +74,16 @@ def restore(
     record = _adapt_record(original, name if name != project else "", directory, is_beside, orders.local)
     replaced = list_members(name, cluster)
     removal.refuse_removal(replaced, cluster)
+    for lack in (lack for node in cluster.alive() for lack in networking.find_lacking_packages(orders, node)):
+        raise UnsafePlan(lack)
     lines = [f"{name} {'has' if yes else 'would get'} the data and the version of {page.written(found.time)}, {spell_size(found.size)}"]
     lines += [f"its Compose files are in {record.directory} on {orders.local}"]
     lines += [f"it has no published port and no route, because {project} has these; see {renaming.OVERRIDE}"] if is_beside else []
     lines += (
         f"! the backup lacks {one.title}, which stays as it is" for one in record.places if points.name_place(one) not in manifest.parts
     )
+    if yaml.safe_load(original.files[f"{original.folder}/{output.SETTINGS}"][0]).get("networks") != SPAN:
+        lines.append(f"! it had a network for each service, and gets networks that span the nodes; these need UDP port {PORT}")
     lines += (f"! {error}" for error in errors)
     if not yes:
         lines += [f"{', '.join(replaced)} would be removed first, and their data kept in {removal.REMOVED}"] if replaced else []
@@ -148,7 +153,7 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
         others = {place: path for place, path in staged.paths.items() if not place.node}
         work.write_files(replace=True)
         work.place_data(others, for_import=True)
-        _import_project(record, bool(others), orders)
+        lines += _import_project(record, bool(others), orders)
         lines += restore_node_folders(name, of_nodes, orders)
     except (HaError, OSError) as error:
         kept = "".join(f"; {line}" for line in lines)
@@ -156,21 +161,31 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
     return [*lines, *(f"{orders.local} keeps {path}" for path in work.kept), *_await_serving(name, orders)]
 
 
-def _import_project(record: Record, has_data: bool, orders: Orders) -> None:
+def _import_project(record: Record, has_data: bool, orders: Orders) -> List[str]:
+    """Import the project, and return a warning for each service whose folder is no longer replicated."""
     os.chdir(record.directory)
     ctx = click.get_current_context()
     folder = Path(record.folder)
     seconds = int(orders.seconds)
     choices = output.read_choices(folder, orders.host)
-    deployment = Deployment(importing.convert_project(choices, folder, orders.read(), orders.host), orders)
+    result = importing.convert_project(choices, folder, orders.read(), orders.host)
+    # Local networks have kept more databases as containers. A store would not find their data in an anonymous volume.
+    stores = {place.container for place in record.places if place.system}
+    if kept := [store.container.name for store in result.stores.values() if store.container.name not in stores]:
+        choices = choices._replace(keep=(*choices.keep, *kept))
+        result = importing.convert_project(choices, folder, orders.read(), orders.host)
+    deployment = Deployment(result, orders)
     for store in deployment.result.stores.values():
         adopting.initialise_server(store, importing.list_files(choices, folder), deployment)
     # The import's summary would name steps that are done here. An audit that finds a service down ends it with a code,
     # and the wait that follows says more.
     with redirect_stdout(io.StringIO()), suppress(click.exceptions.Exit):
-        ctx.invoke(importing.compose, folder=folder, deploy=True, seconds=seconds)
+        ctx.invoke(importing.compose, folder=folder, keep=choices.keep, deploy=True, seconds=seconds)
         if has_data:
             ctx.invoke(importing.data, folder=folder, yes=True, seconds=seconds)
+    replicated = {place.container for place in record.places if place.service and place.is_written}
+    pinned = (group for group in result.groups if group.pinned and any(one.name in replicated for one in group.containers))
+    return [f"! {group.path} now stays on {record.home}, because {group.pinned}" for group in pinned]
 
 
 def _await_serving(name: str, orders: Orders) -> List[str]:

@@ -84,10 +84,12 @@ BLOG = """services:
     volumes: [/usr:/usr:ro, ./uploads:/uploads]
     depends_on: [redis, helper]
   helper: {image: "shop:1", init: true, restart: always, volumes: [/usr:/usr:ro]}
+  unnamed: {image: "redis:7", command: [redis-server], restart: always, volumes: [/data], networks: [apart]}
   redis:
     image: redis:7
     command: [redis-server, --protected-mode, "no"]
     volumes: [redis:/data]
+networks: {apart: }
 volumes: {redis: }
 """
 
@@ -163,6 +165,7 @@ def test_stores_from_packages_go_back_to_the_images_with_their_current_data(lab)
     assert_words(lab, "all", "+stale", ["first", "stale"])
 
     install_release(lab, "4db54659")
+    type_line(lab, "osvc-ha create mongodb shop/svc/mongo --env allow_addresses=true --env cache_mb=256 --env oplog_mb=990 --yes")
     type_line(lab, "osvc-ha import compose --replicate copies --deploy && osvc-ha import data --yes")
     assert PASSWORD not in type_line(lab, "docker exec shop.web env")
     assert_words(lab, "all", "-stale", ["first"])
@@ -190,23 +193,26 @@ def test_stores_from_packages_go_back_to_the_images_with_their_current_data(lab)
 
 
 def test_local_networks_are_converted_in_place_and_by_a_restore(lab):
-    """The store has kept its image. No rollback leads back to the old shape."""
+    """One Redis has kept its image, and one that nobody names has stayed a container. No rollback leads back to the old shape."""
     compose_stack.write_files(lab, "n1", {f"{HOME}/compose.yml": BLOG})
     type_line(lab, "docker compose up -d")
     assert_words(lab, "some", "+first", ["first"])
     install_release(lab, "54c18ec7")
     type_line(lab, "osvc-ha import compose --networks local --replicate copies --deploy && osvc-ha import data --yes --keep-timers")
     assert_words(lab, "some", "+saved", ["first", "saved"])
+    type_line(lab, "docker exec shop.unnamed redis-cli set word kept && docker exec shop.unnamed redis-cli save")
     type_line(lab, "osvc-ha backup shop")
 
     upgrade(lab)
     assert_words(lab, "some", "+later", ["first", "saved", "later"])
     assert "Earlier imports" in type_line(lab, "! osvc-ha update shop --yes")
     for line in list_blocks()[0]:
-        type_line(lab, line)
+        assert "add --keep unnamed" in type_line(lab, f"! {line}")
+        type_line(lab, f"{line} --keep unnamed")
     assert_words(lab, "some", "+converted", ["first", "saved", "later", "converted"])
     assert "had a network of its own" in type_line(lab, "! osvc-ha rollback shop --yes")
 
     assert "networks that span the nodes" in type_line(lab, "osvc-ha restore shop --yes")
     assert_words(lab, "some", "+restored", ["first", "saved", "restored"])
     assert {"shop/svc/network", "shop/svc/helper"} <= lab.cluster("n1").objects.keys()
+    assert type_line(lab, "docker exec shop.unnamed redis-cli get word") == "kept\n"

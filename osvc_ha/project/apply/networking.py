@@ -38,12 +38,17 @@ def find_obstacles(network: Network, deployment: Deployment) -> Iterator[str]:
         yield from several
 
 
+def find_lacking_packages(orders: Orders, node: str) -> List[str]:
+    """Return a sentence if a node lacks programs that every network needs."""
+    lacking = orders.reach(node).ask(list_lacking_programs, list(PACKAGES))
+    if not lacking:
+        return []
+    return [f"{node} lacks {' and '.join(lacking)}; run `apt-get install {' '.join(PACKAGES[name] for name in lacking)}` there"]
+
+
 def _examine_node(network: Network, orders: Orders, node: str) -> List[str]:
-    found = []
+    found = find_lacking_packages(orders, node)
     peer = orders.reach(node)
-    lacking = peer.ask(list_lacking_programs, list(PACKAGES))
-    if lacking:
-        found.append(f"{node} lacks {' and '.join(lacking)}; run `apt-get install {' '.join(PACKAGES[name] for name in lacking)}` there")
     ports = [outer for member in network.table.members.values() for outer, _ in member.udp]
     if ports:
         for port in peer.ask(list_taken_udp_ports, ports, is_home=peer.is_local):

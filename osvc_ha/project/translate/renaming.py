@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Dict
 
+from .project import SPAN
+
 OVERRIDE = "compose.restored.yaml"
 HEAD = "# Written by `osvc-ha restore --as`, so that this copy takes no port and no route from the original.\n"
 
@@ -25,6 +27,8 @@ def write_override(names: Iterable[str]) -> str:
 def adapt_options(options: Mapping[str, Any], home: str, namespace: str, override: str) -> Dict[str, Any]:
     """Return the options of import.yaml for a restore. override: that file, for a copy beside its original."""
     found = {**{key: value for key, value in options.items() if key != "agent"}, "home": home, "namespace": namespace}
+    # A backup with local networks has its data as Compose would, so it needs no other step.
+    found["networks"] = SPAN
     if override:
         proxy = found.pop("proxy", "")
         found.pop("subnet", None)
