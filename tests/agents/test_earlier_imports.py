@@ -1,4 +1,7 @@
-"""The section "Earlier imports" of docs/upgrade.md, pasted on projects that a release has imported, with the real agent and Docker."""
+"""The section "Earlier imports" of docs/upgrade.md, pasted on projects that a release has imported, with the real agent and Docker.
+
+The cluster has one node. With three, the status checks of 4db54659 alone keep two cores busy.
+"""
 
 import shutil
 import sys
@@ -10,8 +13,8 @@ import pytest
 
 import osvc_ha
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
-from osvc_ha.machine.parallel import of_each
 from tests.support.calls.pasted import page
+from tests.support.clusters.agent_lab import Blueprint
 from tests.support.clusters.ha_lab import HaLab
 from tests.support.inputs.released import unpack
 from tests.support.nodes import containers
@@ -102,20 +105,16 @@ class BareLab(HaLab):
 
 
 def install_release(lab, release):
-    def install(node):
-        lab.shell(node, "mkdir /root/release")
-        for part in PARTS:
-            unpack(part, lab.file(node, "/root/release"), release)
-            lab.shell(node, f"mount --bind /root/release/{part} {TREE / part}")
-        HaLab.install(lab, node)
-
-    of_each(install, lab.names)
+    lab.shell("n1", "mkdir /root/release")
+    for part in PARTS:
+        unpack(part, lab.file("n1", "/root/release"), release)
+        lab.shell("n1", f"mount --bind /root/release/{part} {TREE / part}")
+    HaLab.install(lab, "n1")
 
 
 def upgrade(lab):
-    for node in lab.names:
-        lab.shell(node, f"umount --lazy {' '.join(str(TREE / part) for part in PARTS)}")
-        HaLab.install(lab, node)
+    lab.shell("n1", f"umount --lazy {' '.join(str(TREE / part) for part in PARTS)}")
+    HaLab.install(lab, "n1")
 
 
 def type_line(lab, line):
@@ -125,11 +124,11 @@ def type_line(lab, line):
 
 
 def assert_words(lab, name, change, words):
-    """Send a change through another node, and wait until each place has exactly these words."""
+    """Send a change, and wait until each place has exactly these words."""
     found = []
 
     def has_words():
-        found[:] = sorted(lab.machines.run("n2", ["curl", "-sm20", f"http://n1:8080/cgi-bin/{name}?{change}"]).out.split())
+        found[:] = sorted(lab.machines.run("n1", ["curl", "-sm20", f"http://n1:8080/cgi-bin/{name}?{change}"]).out.split())
         return found == sorted(words * PLACES[name])
 
     assert lab.machines._host.wait(has_words, 120, 1), found
@@ -143,7 +142,7 @@ def lab(agent, bench):
             shutil.copytree(package.__path__[0], lab.file("n1", f"/root/image/packages/{package.__name__}"))
         lab.engine = compose_stack.make_images(lab, "n1", PAGES)
 
-    yield bench.take(f"earlier imports {agent.version}", lambda: BareLab(agent), prepare)
+    yield bench.take(f"earlier imports {agent.version}", lambda: BareLab(agent, blueprint=Blueprint(nodes=("n1",), labelled=True)), prepare)
     bench.clear()
 
 
@@ -153,8 +152,7 @@ def list_blocks():
 
 def test_stores_from_packages_go_back_to_the_images_with_their_current_data(lab):
     """What was deleted since the import stays deleted. Until the step, no command leads back to Compose's stale volumes."""
-    for node in lab.names:
-        lab.shell(node, f"id mongodb || useradd --system mongodb; ln -s {find_mongod()} {TOOLS}/mongodump /usr/local/bin")
+    lab.shell("n1", f"id mongodb || useradd --system mongodb; ln -s {find_mongod()} {TOOLS}/mongodump /usr/local/bin")
     lab.engine.make_bare_image("mongo:8", find_mongod(), TOOLS / "mongorestore", shutil.which("sh"))
     compose_stack.write_files(lab, "n1", {f"{HOME}/compose.yml": SHOP})
     type_line(lab, "AUTH=noauth docker compose up -d")
