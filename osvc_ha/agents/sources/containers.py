@@ -57,16 +57,16 @@ class Engines:
 
     def _list_containers(self, socket: str) -> Listed:
         if self._recall and socket == DOCKER_SOCKET:
-            return self._recall(("container", ""), lambda: self._listed(socket), lambda _: True)
-        return self._listed(socket)
+            return self._recall(("container", ""), lambda: self._ask_for_list(socket), lambda _: True)
+        return self._ask_for_list(socket)
 
-    def _listed(self, socket: str) -> List[Mapping[str, Any]]:
+    def _ask_for_list(self, socket: str) -> List[Mapping[str, Any]]:
         entries = self._readers[socket].ask("/containers/json?all=true")
         if not isinstance(entries, list) or not all(isinstance(entry, Mapping) and entry.get("Id") for entry in entries):
             raise ObserveError(f"{self._readers[socket].title}: the answer is not a list of containers")
-        return [self._whole(socket, entry) for entry in entries if is_running(entry) or any(map(is_ours, entry.get("Labels") or ()))]
+        return [self._add_ports(socket, entry) for entry in entries if is_running(entry) or any(map(is_ours, entry.get("Labels") or ()))]
 
-    def _whole(self, socket: str, entry: Mapping[str, Any]) -> Mapping[str, Any]:
+    def _add_ports(self, socket: str, entry: Mapping[str, Any]) -> Mapping[str, Any]:
         """Add the ports that a stopped container will use when it starts. The engines' lists omit them."""
         if is_running(entry) or entry.get("Ports"):
             return entry

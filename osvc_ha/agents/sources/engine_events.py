@@ -117,4 +117,5 @@ class EngineEvents:
             self._answers.pop((kind, name), None)
             if not action.startswith("health_status"):
                 self._answers.pop((kind, ""), None)
-        self.losses += (kind, action) in (("network", "destroy"), ("image", "untag"), ("image", "delete"))
+        if (kind, action) in (("network", "destroy"), ("image", "untag"), ("image", "delete")):
+            self.losses += 1

@@ -105,7 +105,7 @@ def _find_lack(container: Optional[ContainerDetails], expected: Expectation, age
         return "takes no connection", age >= expected.patience
     if expected.probe[1] and (miss := _probe(container, *expected.probe)):
         return f"fails its check: {miss}", age >= expected.patience
-    return ("has just started" if age < STEADY_SECONDS else ""), False
+    return "has just started" if age < STEADY_SECONDS else "", False
 
 
 def _probe(container: ContainerDetails, port: int, page: str) -> str:

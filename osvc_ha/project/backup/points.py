@@ -76,11 +76,17 @@ def list_own(points: Sequence[Point], snapshots: Sequence[Snapshot]) -> Iterator
     """Yield the snapshots that these points need."""
     names = {point.name for point in points}
     images = {image for point in points for image in point.images}
-    return (one for one in snapshots if (one.host in images if one.host.startswith(f"{IMAGE}.") else names & {*one.tags.get(POINT, ())}))
+    for snapshot in snapshots:
+        if snapshot.host.startswith(f"{IMAGE}."):
+            if snapshot.host in images:
+                yield snapshot
+        elif names.intersection(snapshot.tags.get(POINT, ())):
+            yield snapshot
 
 
 def list_outdated(snapshots: Sequence[Snapshot], keep: int) -> List[Snapshot]:
     """Return our snapshots that neither the newest points nor the newest whole one need. Those of failed backups are among them."""
     points = list_points(snapshots)
-    needed = {one.id for one in list_own([*points[-keep:], *[point for point in points if point.is_whole][-1:]], snapshots)}
+    whole = [point for point in points if point.is_whole]
+    needed = {one.id for one in list_own([*points[-keep:], *whole[-1:]], snapshots)}
     return [one for one in snapshots if POINT in one.tags and one.id not in needed]

@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, List, NamedTuple, Tuple
+from typing import Any, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.confinement import SOURCE, confine_folder
@@ -50,6 +50,10 @@ class Missing(ObserveError):
     """No repository is at that place."""
 
 
+class Locked(ApplyError):
+    """Another restic has a lock on the repository, or has left one behind."""
+
+
 class Snapshot(NamedTuple):
     """Describes a snapshot. host: what it has, because restic finds the one before by that. tags: name -> values."""
 
@@ -65,7 +69,9 @@ def locate_on_node(project: str) -> Path:
 
 def hide_login(url: str) -> str:
     """Return a repository's name for a message."""
-    return f"the repository on {url.removeprefix(ON_NODE)}" if url.startswith(ON_NODE) else re.sub(r"(?<=//)([^/:@]*):[^/@]*@", r"\1@", url)
+    if url.startswith(ON_NODE):
+        return f"the repository on {url.removeprefix(ON_NODE)}"
+    return re.sub(r"(?<=//)([^/:@]*):[^/@]*@", r"\1@", url)
 
 
 class Repository(NamedTuple):
@@ -87,7 +93,8 @@ class Restic:
         self._url = repository.url
         node = repository.url.removeprefix(ON_NODE)
         if self._url.startswith(ON_NODE):
-            self._url = (f"sftp:{node}:" if node != local else "") + str(locate_on_node(repository.project))
+            folder = locate_on_node(repository.project)
+            self._url = str(folder) if node == local else f"sftp:{node}:{folder}"
 
     def _attempt(self, words: Sequence[str], seconds: float, before: Sequence[str] = (), text: str = "", **more: str) -> Completed:
         options = [f"--cache-dir={CACHE}"]
@@ -99,20 +106,27 @@ class Restic:
         try:
             return self._host.run([*before, "restic", *options, *words], seconds, text, variables)
         except ApplyError as error:
-            remedy = "run `apt-get install restic` on each node" if "not found" in str(error) else "check the way to it"
+            is_installed = not isinstance(error.__cause__, FileNotFoundError)
+            remedy = "check the way to it" if is_installed else "run `apt-get install restic` on each node"
             raise ApplyError(f"{self.name}: {str(error).partition('; ')[0]}; {remedy}") from error
 
-    def _explain(self, done: Completed) -> str:
+    def _explain_failure(self, done: Completed) -> str:
         text = "\n".join(map(_unwrap_error, done.words.splitlines()))
         text = re.sub(f"(?: at )?{re.escape(self._url)}", "", text)
         lines = [line for line in text.splitlines() if line.strip() and not NOISE.match(line)]
-        remedy = next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), "")
-        return f"{self.name}: {' '.join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300].rstrip('.')}{remedy and '; '}{remedy}"
+        said = " ".join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300].rstrip(".")
+        remedy = _find_remedy(done)
+        return f"{self.name}: {said}; {remedy}" if remedy else f"{self.name}: {said}"
+
+    def _make_error(self, done: Completed) -> ApplyError:
+        kind = Locked if _find_remedy(done) == LOCKED else ApplyError
+        return kind(self._explain_failure(done))
 
     def run(self, *words: str, seconds: float = SECONDS, text: str = "", **variables: str) -> str:
         """Return the output of a command that has to succeed."""
-        if (done := self._attempt(words, seconds, text=text, **variables)).code:
-            raise ApplyError(self._explain(done))
+        done = self._attempt(words, seconds, text=text, **variables)
+        if done.code:
+            raise self._make_error(done)
         return done.out
 
     def list_snapshots(self) -> List[Snapshot]:
@@ -121,7 +135,8 @@ class Restic:
         if _is_missing(done):
             raise Missing(f"{self.name}: has no backup")
         if done.code:
-            raise (ConfigError if "wrong password" in done.err else ObserveError)(self._explain(done))
+            kind = ConfigError if "wrong password" in done.err else ObserveError
+            raise kind(self._explain_failure(done))
         return [_parse_snapshot(entry) for entry in json.loads(done.out) or ()]
 
     def list_locks(self) -> List[Tuple[str, int]]:
@@ -137,7 +152,7 @@ class Restic:
         done = self._attempt(("backup", "--json", "--quiet", *options, SOURCE), SECONDS, view)
         errors = [line for line in done.err.splitlines() if not re.search(r"no such file|\"Err\":2\b|could not be read|^$", line)]
         if done.code and (done.code != INCOMPLETE or errors):
-            raise ApplyError(self._explain(done._replace(err="\n".join(errors).replace(SOURCE, str(folder)))))
+            raise self._make_error(done._replace(err="\n".join(errors).replace(SOURCE, str(folder))))
         return int(json.loads(done.out.strip().splitlines()[-1]).get("total_bytes_processed", 0))
 
     def fetch_folder(self, snapshot: Snapshot, into: Path) -> Path:
@@ -155,7 +170,11 @@ class Restic:
             self.run("init", f"--from-repo={folder}", "--copy-chunker-params", seconds=OPEN_SECONDS, text="", **password)
             done = self._attempt(words, SECONDS, (), "", **password)
         if done.code:
-            raise ApplyError(self._explain(done))
+            raise self._make_error(done)
+
+
+def _find_remedy(done: Completed) -> Optional[str]:
+    return next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), None)
 
 
 def _is_missing(done: Completed) -> bool:
@@ -163,7 +182,7 @@ def _is_missing(done: Completed) -> bool:
 
 
 def _unwrap_error(line: str) -> str:
-    """With --json, restic 0.17 and later write their errors as JSON too."""
+    """Return the message in a line. With --json, restic 0.17 and later write their errors as JSON too."""
     with suppress(ValueError, LookupError, TypeError):
         entry = json.loads(line)
         return str(entry["message"] if "message" in entry else entry["error"]["message"])

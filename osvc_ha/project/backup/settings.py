@@ -47,9 +47,8 @@ class Settings(NamedTuple):
     def list_repositories(self, project: str) -> List[Repository]:
         """Return the repositories. The first that answers takes a backup, and the others get a copy."""
         variables = {**self.variables, "RESTIC_PASSWORD": self.password}
-        return [
-            Repository(project, url, variables) for url in ([self.repository] if self.repository else (ON_NODE + n for n in self.nodes))
-        ]
+        urls = [self.repository] if self.repository else [ON_NODE + node for node in self.nodes]
+        return [Repository(project, url, variables) for url in urls]
 
 
 SETTINGS_FORMAT = Format(Settings, 1)
@@ -67,9 +66,9 @@ def make_settings() -> Settings:
 
 def choose_nodes(settings: Settings, home: str, cluster: Cluster) -> Settings:
     """Give two nodes a repository, so that one outlives any node. The project's home comes last, because it has the originals."""
-    nodes = dict.fromkeys(
-        (*(node for node in settings.nodes if node in cluster.nodes), *sorted(cluster.nodes, key=lambda n: (n == home, n)))
-    )
+    kept = [node for node in settings.nodes if node in cluster.nodes]
+    others = sorted(cluster.nodes, key=lambda node: (node == home, node))
+    nodes = dict.fromkeys((*kept, *others))
     return settings._replace(nodes=tuple(nodes)[:COPIES])
 
 
@@ -78,7 +77,8 @@ def read_variables(text: str) -> Dict[str, str]:
     found = {}
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         if line.strip() and not line.strip().startswith("#"):
-            if not (match := VARIABLE.fullmatch(line.strip())):
+            match = VARIABLE.fullmatch(line.strip())
+            if not match:
                 raise ConfigError(
                     f"--credentials: line {number} is no NAME=VALUE; write one such as AWS_ACCESS_KEY_ID=…, and quote its spaces"
                 )
@@ -87,7 +87,10 @@ def read_variables(text: str) -> Dict[str, str]:
 
 
 def _write_scheduler(project: str, settings: Settings, template: Sections, agent: str) -> Sections:
-    """template: of a service on every node. Without a resource that is up, the agents would call the service stopped."""
+    """Return the config of the service that runs the schedule. template: of a service on every node.
+
+    Without a resource that is up, the agents would call the service stopped.
+    """
     schedules = SCHEDULES.get(settings.schedule or "none", (settings.schedule, WEEKLY))
     backup, verify = (add_all_weeks(one) if one and agent == "3" else one for one in schedules)
     flag = f"/run/osvc_ha/started/{project}.backups"
@@ -116,7 +119,8 @@ def schedule_backups(project: str, settings: Settings, template: Sections, order
     """Have the agents run the schedule, by a service on every node."""
     path = locate_scheduler(project)
     config = _write_scheduler(project, settings, template, orders.agent)
-    if (found := orders.read().objects.get(path)) is None and settings.schedule in ("", "none"):
+    found = orders.read().objects.get(path)
+    if found is None and settings.schedule in ("", "none"):
         return
     if found:
         orders.set_values(path, {key: value for key, value in config["env"].items() if key != "nodes"})

@@ -77,3 +77,14 @@ def test_a_repository_that_is_unreachable_is_not_taken_for_an_empty_one(open_rep
     with pytest.raises(ObserveError, match="logs in there by ssh") as raised:
         far.list_snapshots()
     assert not isinstance(raised.value, restic.Missing)
+
+
+def test_a_repository_on_which_another_restic_works_is_known_as_locked(open_repository, tmp_path):
+    """Only then does a backup look for the locks of dead processes."""
+    repository = open_repository()
+    repository.run("init")
+    argv = ["restic", "--no-cache", f"--repo={tmp_path / 'repo'}", "backup", "--quiet", "--stdin"]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, env={**os.environ, "RESTIC_PASSWORD": "right"}):
+        assert Host().wait(lambda: any((tmp_path / "repo/locks").iterdir()), 60)
+        with pytest.raises(restic.Locked, match="another restic works on it"):
+            repository.run("prune")
