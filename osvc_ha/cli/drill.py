@@ -47,19 +47,19 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     if load is None and target.system is None:
         raise ConfigError(f"{target.path}: has no database of osvc_ha; name a page with --url, or a volume with --mount")
     entrance = victim if fault == "haproxy" else next(node for node in cluster.object(target.path).scope if node != victim)
-    _drill(target, order, load or loads.of_database(target, target.listener(entrance)), **more)
+    _drill(target, order, load or loads.make_database_load(target, target.listener(entrance)), **more)
 
 
 def _named_load(target: Target, victim: str, listener: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
     if sum(map(bool, (listener, mount, url))) > 1:
         raise ConfigError("--listener, --mount and --url exclude each other; name one")
     if mount or url:
-        return loads.of_volume(target, mount.absolute(), victim) if mount else loads.of_page(url)
+        return loads.make_volume_load(target, mount.absolute(), victim) if mount else loads.make_page_load(url)
     try:
         given = endpoint(listener) if listener and target.system else None
     except ConfigError as error:
         raise ConfigError(f"--listener {listener} {error}") from error
-    return given and loads.of_database(target, given)
+    return given and loads.make_database_load(target, given)
 
 
 def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Optional[Path], yes: bool, dry_run: bool, form: str) -> None:

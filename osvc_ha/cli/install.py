@@ -12,7 +12,7 @@ import click
 from osvc_ha import __version__
 from osvc_ha.admin import install
 from osvc_ha.admin.install import firewall, migrating, node_process
-from osvc_ha.admin.install.plan import summary
+from osvc_ha.admin.install.plan import summarise_steps
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
 from osvc_ha.machine import extras
@@ -57,7 +57,7 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
         migrating.forget_migrations(node.host)
     answer = replace(answer, steps=(*answer.steps, *of_process, *of_firewall, *migrated.steps), notes=(*answer.notes, *migrated.waiting))
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
-    steps = [step.line for step in answer.steps] if check else summary(answer.steps, node.places)
+    steps = [step.line for step in answer.steps] if check else summarise_steps(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))
     shape.show(form, _document(node, answer), [f"{local_name()}: {line}" for line in lines])
     ctx.exit(code)

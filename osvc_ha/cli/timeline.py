@@ -6,7 +6,7 @@ from datetime import datetime
 
 import click
 
-from osvc_ha.admin.drill.timeline import all_events, last_failover
+from osvc_ha.admin.drill.timeline import gather_events, select_last_failover
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.plugins.terminal.targets import of_service
@@ -22,8 +22,8 @@ def command(target: Target, form: str) -> None:
 
     It reads the logs of the servers and followers on the service's nodes, and changes nothing.
     """
-    every, notes = all_events(target)
-    events = last_failover(every)
+    every, notes = gather_events(target)
+    events = select_last_failover(every)
     lines = [
         f"{datetime.fromtimestamp(event.at).isoformat(' ', 'milliseconds')}  {event.node}  {event.stage:11}  {event.text}"
         for event in events

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Optional
 
-from osvc_ha.admin.drill.ledger import Ledger, lost
+from osvc_ha.admin.drill.ledger import Ledger, find_lost_writes
 from osvc_ha.lab.load import Client, collect, start_client, survivors, wait_flowing
 from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.lab.redis_lab import Lab
@@ -93,7 +93,7 @@ def settle(lab: Lab, clients: list[Client], calm: float = CALM_SECONDS) -> Seen:
     sleep_until(time.time() + calm)
     ledgers = collect(clients)
     held = survivors(clients, lab.addresses[lab.await_master()], lab.redis_port)
-    return Seen(tuple(ledgers), tuple(lost(each.acked, held[each.client]) for each in ledgers))
+    return Seen(tuple(ledgers), tuple(find_lost_writes(each.acked, held[each.client]) for each in ledgers))
 
 
 def make_ready(lab: Lab, node: str) -> None:

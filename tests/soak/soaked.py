@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from groups import ERRORS, Mongo, Patroni, Redis
 from schedule import Made, may_redis_lose
 
-from osvc_ha.admin.drill.faults import slow
+from osvc_ha.admin.drill.faults import slow_links
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 from tests.support.clusters.agreement import agree
@@ -101,7 +101,7 @@ class Soaked:
             inside = undo.enter_context(ThreadPoolExecutor(1, initializer=lab.machines.join_network, initargs=(node,)))
             slowed, peers = contextlib.ExitStack(), [lab.machines.addresses[peer] for peer in lab.others(node)]
             undo.callback(lambda: inside.submit(slowed.close).result())
-            inside.submit(slow, Host(), peers, int(HEAL_SECONDS), slowed).result()
+            inside.submit(slow_links, Host(), peers, int(HEAL_SECONDS), slowed).result()
         elif kind == "daemon":
             lab.kill_daemon(node)
             undo.callback(lab.order, node, "run")

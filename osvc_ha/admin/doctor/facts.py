@@ -217,7 +217,7 @@ class Facts:
     version: str = ""
     now: float = 0.0
     drivers: Optional[Mapping[str, str]] = None
-    old_daemon: str = ""
+    old_daemon: Optional[str] = None
     slow_encryption: Tuple[str, ...] = ()
     to_install: Tuple[str, ...] = ()
     sockets: Optional[Tuple[Socket, ...]] = None

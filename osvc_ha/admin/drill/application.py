@@ -36,12 +36,16 @@ def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[
 
 
 def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:
-    """Each follower logs a loss once, and the first of them counts. A second line in one log is another loss, however soon it comes."""
+    """Yield each loss of a node once.
+
+    Each follower logs a loss once, and the first of them counts. A second line in one log is another loss, however soon it comes.
+    """
     began: Dict[str, float] = {}
     witnesses: Dict[str, Set[Path]] = {}
     for at, text, log in sorted(_read_losses(logs)):
         if text not in began or at - began[text] > PAUSE or log in witnesses[text]:
-            began[text], witnesses[text] = at, set()
+            began[text] = at
+            witnesses[text] = set()
             yield at, "noticed", text
         witnesses[text].add(log)
 

@@ -22,15 +22,15 @@ from osvc_ha.plugins.target import OM_SECONDS, Target, Whereabouts
 from osvc_ha.plugins.terminal.targets import open_target
 
 from .faults import FAULTS, Order
-from .loads import Load, of_database, of_volume
-from .timeline import SKEW, all_events
-from .verdict import Verdict, rates
+from .loads import Load, make_database_load, make_volume_load
+from .timeline import SKEW, gather_events
+from .verdict import Verdict, count_rates
 
 # One writer of rising numbers, and one reader that compares what it gets with what was acknowledged before it asked.
 
 
 class Traffic:
-    """They work while the context lasts. Times are those of time.monotonic, which no change of the clock moves."""
+    """Runs a writer and a reader while the context lasts. Times are those of time.monotonic, which no change of the clock moves."""
 
     def __init__(self, load: Load, rate: float) -> None:
         self.writes: List[Op] = []
@@ -41,8 +41,10 @@ class Traffic:
         self._pause = 1 / rate
         self._acknowledged = 0
         self._ended = threading.Event()
-        self._jobs = [(self._read, self.reads), *([(self._write, self.writes)] if load.writes else [])]
-        self._threads = [threading.Thread(target=self._work, args=job, daemon=True) for job in self._jobs]
+        self._jobs = [(self._read, self.reads)]
+        if load.writes:
+            self._jobs.append((self._write, self.writes))
+        self._threads = [threading.Thread(target=self._repeat_operation, args=job, daemon=True) for job in self._jobs]
 
     def __enter__(self) -> Traffic:
         for thread in self._threads:
@@ -64,9 +66,10 @@ class Traffic:
 
     def _read(self, store: DrillClient, number: int) -> None:
         due = self._acknowledged
-        self.stale += max(store.newest(1), default=0) < due
+        if max(store.newest(1), default=0) < due:
+            self.stale += 1
 
-    def _work(self, operate: Callable[[DrillClient, int], None], ops: List[Op]) -> None:
+    def _repeat_operation(self, operate: Callable[[DrillClient, int], None], ops: List[Op]) -> None:
         while not self._ended.wait(self._pause):
             began = time.monotonic()
             try:
@@ -98,16 +101,16 @@ def hold_fault(host: Host, where: Whereabouts, order: Order, writers: Optional[W
     target = open_target(where)
     tidy = None
     if writers and writers.option == "--mount":
-        tidy = of_volume(target, Path(writers.where), order.node).tidy
+        tidy = make_volume_load(target, Path(writers.where), order.node).tidy
     elif writers and target.system:
-        tidy = of_database(target, endpoint(writers.where)).tidy
+        tidy = make_database_load(target, endpoint(writers.where)).tidy
     hold_change(target, order.seconds, partial(FAULTS[order.kind].make, target, order), tidy)
 
 
 def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verdict:
-    """Raise HaError when no fault was made."""
+    """Make one fault under load, and return the verdict. HaError when no fault was made."""
     host = target.host
-    _refuse_second(target, load)
+    _refuse_second_drill(target, load)
     writers = Writers(load.option, load.where) if load.writes else None
     holder = Dialogue(target.reach(order.node, OM_SECONDS), hold_fault, target.locate(order.node), order, writers)
     with holding(holder) as go_on:
@@ -115,21 +118,24 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
             store.drop()
             store.prepare()
         with Traffic(load, rate) as traffic:
-            if not _served(target, traffic, 5 * CALM):
+            if not _await_serving(target, traffic, 5 * CALM):
                 raise ApplyError(f"the clients are not served, so no fault is made: {traffic.last_error}")
             # Again, for the question may have waited long for its answer.
             leader = target.leader()
             zero = time.monotonic()
             epoch = host.now()
-            served = _suffer(target, order, traffic, go_on, say)
+            served = _go_through_fault(target, order, traffic, go_on, say)
         writer = Ledger.of("writer", traffic.writes)
         reader = Ledger.of("reader", traffic.reads, writes=False)
-        lost = _lost(load, writer)
+        lost = _count_lost_writes(load, writer)
         # The holder does that too, unless its node has lost its power.
         load.tidy()
-    (events, notes) = all_events(target)
-    (successor, lacks) = target.state()
-    if abs(jump := host.now() - epoch - (time.monotonic() - zero)) > SKEW:
+    events, notes = gather_events(target)
+    successor, lacks = target.state()
+    if not lacks and not served:
+        lacks = f"clients are not served: {traffic.last_error}"
+    jump = host.now() - epoch - (time.monotonic() - zero)
+    if abs(jump) > SKEW:
         events = []
         notes = [f"this node's clock jumped by {jump:+.0f} s, so the stages are left out"]
     clients = (writer, reader) if load.writes else (reader,)
@@ -141,15 +147,15 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
         len(writer.acked),
         lost,
         traffic.stale,
-        lacks or ("" if served else f"clients are not served: {traffic.last_error}"),
+        lacks,
         [event._replace(at=round(event.at - epoch, 3)) for event in events if event.at >= epoch],
-        {ledger.client: rates(ledger, zero) for ledger in clients},
+        {ledger.client: count_rates(ledger, zero) for ledger in clients},
         notes,
     )
 
 
-def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], object], say: Say) -> bool:
-    """Are the clients served in the end?"""
+def _go_through_fault(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], object], say: Say) -> bool:
+    """Make the fault, undo it, and wait for the recovery. Return whether the clients are served in the end."""
     host = target.host
     fault = FAULTS[order.kind]
     seconds = order.seconds
@@ -158,7 +164,7 @@ def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], 
     host.sleep(fault.lasts)
     if order.kind == "manual":
         host.wait(lambda: not traffic.flows(time.monotonic() - CALM) or bool(traffic.last_error), seconds, 0.1)
-    say("clients are served" if _served(target, traffic, seconds) else f"clients are still not served: {traffic.last_error}")
+    say("clients are served" if _await_serving(target, traffic, seconds) else f"clients are still not served: {traffic.last_error}")
     say("the fault may end now; waiting until the service is whole")
     try:
         go_on()
@@ -170,24 +176,25 @@ def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], 
         if order.kind == "power":
             raise ApplyError(f"{order.node} has not rebooted, for it lacks CAP_SYS_BOOT; use --fault manual")
     host.wait(lambda: not target.state()[1], seconds, 1.0)
-    return _served(target, traffic, seconds / 2)
+    return _await_serving(target, traffic, seconds / 2)
 
 
-def _refuse_second(target: Target, load: Load) -> None:
-    """The lock of another drill may be on another node. Its numbers show it."""
+def _refuse_second_drill(target: Target, load: Load) -> None:
+    """Raise UnsafePlan if another drill writes to the service. The lock of another drill may be on another node. Its numbers show it."""
     with load.opened() as store:
         before = list(store.newest(1))
         if before and target.host.wait(lambda: list(store.newest(1)) != before, CALM, 0.1):
             raise UnsafePlan(f"another drill runs on {target.path}; wait for its end")
 
 
-def _served(target: Target, traffic: Traffic, seconds: float) -> bool:
-    """Not at once: a listener closes only after its checks have failed."""
+def _await_serving(target: Target, traffic: Traffic, seconds: float) -> bool:
+    """Wait until the clients are served. Not at once: a listener closes only after its checks have failed."""
     since = time.monotonic() + CALM
     return target.host.wait(lambda: traffic.flows(since), CALM + seconds)
 
 
-def _lost(load: Load, writer: Ledger) -> Optional[int]:
+def _count_lost_writes(load: Load, writer: Ledger) -> Optional[int]:
+    """Return the number of acknowledged writes that are missing; None if they cannot be read."""
     with suppress(HaError), load.opened() as store:
         # A write that was sent again may be there several times.
         return len(writer.acked - set(store.newest(4 * len(writer.ops))))

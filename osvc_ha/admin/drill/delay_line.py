@@ -52,9 +52,10 @@ class Line:
             wait = max(0.0, self._packets[0][0] - time.monotonic()) if self._packets else None
             for ready in select.select([0, *self._ends], [], [], wait)[0]:
                 if ready:
-                    self._take(self._ends.index(ready))
+                    self._queue_packets(self._ends.index(ready))
                     continue
-                if not (read := os.read(0, 4096)):
+                read = os.read(0, 4096)
+                if not read:
                     return
                 *lines, unread = (unread + read).split(b"\n")
                 for source, target, seconds, loss in map(bytes.split, lines):
@@ -65,14 +66,15 @@ class Line:
                 with contextlib.suppress(OSError):
                     os.write(end, packet)
 
-    def _take(self, source: int) -> None:
+    def _queue_packets(self, source: int) -> None:
         with contextlib.suppress(BlockingIOError):
             while packet := os.read(self._ends[source], 2048):
-                way = source, 0 if packet[19] == OBSERVER else packet[19]
+                target = 0 if packet[19] == OBSERVER else packet[19]
+                way = (source, target)
                 seconds, loss = self._ways.get(way, (0.0, 0.0))
-                if packet[0] >> 4 == 4 and way[1] < len(self._ends) and random.random() >= loss:
+                if packet[0] >> 4 == 4 and target < len(self._ends) and random.random() >= loss:
                     self._last[way] = max(self._last.get(way, 0.0), time.monotonic() + seconds * random.uniform(1 - JITTER, 1 + JITTER))
-                    heapq.heappush(self._packets, (self._last[way], next(self._order), self._ends[way[1]], packet))
+                    heapq.heappush(self._packets, (self._last[way], next(self._order), self._ends[target], packet))
 
 
 if __name__ == "__main__":

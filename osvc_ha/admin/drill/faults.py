@@ -57,44 +57,44 @@ table {TABLE} {{
 """
 
 
-def cut(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) -> None:
+def cut_links(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) -> None:
     """Lose every packet, for so many seconds at most."""
-    _filter(host, addresses, seconds, undo, "")
+    _load_rules(host, addresses, seconds, undo, "")
 
 
-def slow(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) -> None:
+def slow_links(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) -> None:
     """Add DELAY to each round trip, and lose one packet in a hundred, for so many seconds at most."""
     try:
         device = open_device(DEVICE)
     except OSError as error:
         raise ApplyError(f"--fault slow needs a TUN device: {error}; load the module tun, or choose another fault") from None
     undo.callback(os.close, device)
-    _must(host, f"ip link set {DEVICE} mtu 65535 txqueuelen 10000 up")
+    _run_command(host, f"ip link set {DEVICE} mtu 65535 txqueuelen 10000 up")
     for family in {"-6" if ":" in address else "-4" for address in addresses}:
         rule = f"priority 1 fwmark {HELD} lookup {HELD}"
         # That of a drill that was killed.
         host.run(f"ip {family} rule delete {rule}".split())
-        _must(host, f"ip {family} route add default dev {DEVICE} table {HELD}")
-        _must(host, f"ip {family} rule add {rule}")
-        undo.callback(_must, host, f"ip {family} rule delete {rule}")
+        _run_command(host, f"ip {family} route add default dev {DEVICE} table {HELD}")
+        _run_command(host, f"ip {family} rule add {rule}")
+        undo.callback(_run_command, host, f"ip {family} rule delete {rule}")
     ended = threading.Event()
     thread = threading.Thread(target=_send_later, args=(device, ended), daemon=True)
     thread.start()
     undo.callback(thread.join)
     undo.callback(ended.set)
-    _filter(host, addresses, seconds, undo, "numgen random mod 100 0", HOLD)
+    _load_rules(host, addresses, seconds, undo, "numgen random mod 100 0", HOLD)
 
 
-def _filter(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack, share: str, more: str = "") -> None:
+def _load_rules(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack, share: str, more: str = "") -> None:
     ssh = os.environ.get("SSH_CONNECTION", "22").split()[-1]
     rules = RULES.format(table=TABLE, seconds=seconds, share=share, ssh=ssh, device=DEVICE, mark=HELD) + more
     rules += "".join(f"add element {TABLE} {'ip6' if ':' in address else 'ip'}_peers {{ {address} }}\n" for address in addresses)
     remove = f"add table {TABLE}\ndelete table {TABLE}\n"
-    _must(host, "nft -f -", remove + rules)
-    undo.callback(_must, host, "nft -f -", remove)
+    _run_command(host, "nft -f -", remove + rules)
+    undo.callback(_run_command, host, "nft -f -", remove)
 
 
-def _must(host: Host, command: str, text: str = "") -> None:
+def _run_command(host: Host, command: str, text: str = "") -> None:
     done = host.run(command.split(), text=text)
     if done.code:
         raise ApplyError(f"{command}: {done.words}")
@@ -103,15 +103,20 @@ def _must(host: Host, command: str, text: str = "") -> None:
 def _send_later(device: int, ended: threading.Event) -> None:
     held: Deque[Tuple[float, bytes]] = deque()
     while held or not ended.is_set():
-        if select.select([device], [], [], max(0.0, held[0][0] - time.monotonic()) if held else DELAY)[0]:
+        wait = max(0.0, held[0][0] - time.monotonic()) if held else DELAY
+        readable, _, _ = select.select([device], [], [], wait)
+        if readable:
             packet = os.read(device, 65535)
-            held.extend([] if ended.is_set() else [(time.monotonic() + DELAY, packet)])
+            if not ended.is_set():
+                held.append((time.monotonic() + DELAY, packet))
         while held and held[0][0] <= time.monotonic():
-            _send(held.popleft()[1])
+            _send_packet(held.popleft()[1])
 
 
-def _send(packet: bytes) -> None:
-    family, target = (socket.AF_INET, packet[16:20]) if packet[0] >> 4 == 4 else (socket.AF_INET6, packet[24:40])
+def _send_packet(packet: bytes) -> None:
+    is_ipv4 = packet[0] >> 4 == 4
+    family = socket.AF_INET if is_ipv4 else socket.AF_INET6
+    target = packet[16:20] if is_ipv4 else packet[24:40]
     # One that cannot be sent is lost, as on any link.
     with suppress(OSError), socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FREED)
@@ -152,26 +157,28 @@ def refuse_harmful(target: Target, order: Order) -> None:
     fault = FAULTS[order.kind]
     if order.node not in cluster.object(target.path).placed():
         raise ConfigError(f"--on {order.node}: {target.path} does not run there; name a node where it does")
-    for peer in set(order.peers) - (cluster.nodes.keys() - {order.node}):
-        raise ConfigError(f"--from {peer}: is no other node of the cluster; name one")
+    for peer in order.peers:
+        if peer == order.node or peer not in cluster.nodes:
+            raise ConfigError(f"--from {peer}: is no other node of the cluster; name one")
     if fault.of_node and target.recorded:
         raise UnsafePlan(f"--fault {order.kind} hits a whole machine, and a snapshot may be of another; run it without --snapshot")
     if fault.fatal and order.node == cluster.local:
         raise UnsafePlan(f"--fault {order.kind} on {order.node} would hit the drill itself; run it on another node")
     for path, service in cluster.objects.items():
         if service.topology == "failover" and service.orchestrate == "ha" and len(service.scope) > 1:
-            for node in set(service.placed()) & _taken_for_dead(order, cluster):
-                raise UnsafePlan(f"{path} runs on {node}, and OpenSVC would start it a second time; use --fault power instead")
+            missed = set(service.placed()) & _list_taken_for_dead(order, cluster)
+            if missed:
+                raise UnsafePlan(f"{path} runs on {min(missed)}, and OpenSVC would start it a second time; use --fault power instead")
 
 
-def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
+def _list_taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
     """Return the nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
     if order.kind == "partition" and not (cluster.quorum_enabled and len(set(order.peers)) == len(cluster.nodes) - 1):
         return {order.node, *order.peers}
     return {order.node} if order.kind == "daemon" else set()
 
 
-def _move(target: Target, order: Order, undo: ExitStack) -> None:
+def _move_service(target: Target, order: Order, undo: ExitStack) -> None:
     if target.read().object(target.path).topology == "flex":
         stop_instance(target, undo)
         return
@@ -180,17 +187,17 @@ def _move(target: Target, order: Order, undo: ExitStack) -> None:
     undo.callback(target.host.wait, lambda: not target.state()[1], order.seconds, 1.0)
 
 
-def _servers(number: int, target: Target, order: Order, undo: ExitStack) -> None:
+def _signal_servers(number: int, target: Target, order: Order, undo: ExitStack) -> None:
     if target.system is None:
         raise ConfigError(f"{target.path} has no database whose processes osvc_ha knows; choose another --fault")
-    _signal(number, target, (target.system, target.config), undo)
+    _signal_resource(number, target, (target.system, target.config), undo)
 
 
-def _haproxy(target: Target, order: Order, undo: ExitStack) -> None:
-    _signal(signal.SIGKILL, target, target.resource("haproxy"), undo)
+def _kill_haproxy(target: Target, order: Order, undo: ExitStack) -> None:
+    _signal_resource(signal.SIGKILL, target, target.resource("haproxy"), undo)
 
 
-def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) -> None:
+def _signal_resource(number: int, target: Target, resource: Resource, undo: ExitStack) -> None:
     system, config = resource
     pids = system.failover.servers(system.observe(config, target.read(), target.host)) if system.failover.servers else ()
     if not pids or not all(pids):
@@ -200,7 +207,7 @@ def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) ->
         target.host.kill(pid, number)
 
 
-def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
+def _kill_daemon(target: Target, order: Order, undo: ExitStack) -> None:
     host = target.host
     pid = daemon_pid(host)
     if not pid:
@@ -209,7 +216,7 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     host.kill(pid, signal.SIGKILL)
 
 
-def _network(make: Callable[[Host, Collection[str], int, ExitStack], None], target: Target, order: Order, undo: ExitStack) -> None:
+def _disturb_network(make: Callable[[Host, Collection[str], int, ExitStack], None], target: Target, order: Order, undo: ExitStack) -> None:
     cluster = target.read()
     addresses = set[str]()
     # Heartbeats go to a node's name, and the servers' traffic to its address.
@@ -219,19 +226,26 @@ def _network(make: Callable[[Host, Collection[str], int, ExitStack], None], targ
     make(target.host, addresses, 2 * order.seconds, undo)
 
 
-def _power(target: Target, order: Order, undo: ExitStack) -> None:
-    """A moment later, so that the drill still gets the answer. Unlike sysrq, reboot(2) in a container ends only that container."""
+def _cut_power(target: Target, order: Order, undo: ExitStack) -> None:
+    """Reboot this node a moment later, so that the drill still gets the answer.
+
+    Unlike sysrq, reboot(2) in a container ends only that container.
+    """
     threading.Timer(0.1, ctypes.CDLL(None).reboot, (RB_AUTOBOOT,)).start()
 
 
 FAULTS = {
-    "move": Fault("OpenSVC stops the instance on {node}, and starts it again", _move),
-    "kill": Fault("the servers on {node} get SIGKILL", partial(_servers, signal.SIGKILL)),
-    "pause": Fault("the servers on {node} get SIGSTOP, and SIGCONT afterwards", partial(_servers, signal.SIGSTOP)),
-    "haproxy": Fault("HAProxy on {node} gets SIGKILL", _haproxy, of_node=True),
-    "daemon": Fault("OpenSVC's daemon on {node} gets SIGKILL, and is started again", _daemon, 10.0, True),
-    "slow": Fault("{node} is 200 ms farther from {peers}, and 1 % of the packets is lost", partial(_network, slow), 10.0, True),
-    "partition": Fault("{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_network, cut), 10.0, True, True),
-    "power": Fault("{node} reboots at once, without writing anything to its disks", _power, 0.0, True, True),
+    "move": Fault("OpenSVC stops the instance on {node}, and starts it again", _move_service),
+    "kill": Fault("the servers on {node} get SIGKILL", partial(_signal_servers, signal.SIGKILL)),
+    "pause": Fault("the servers on {node} get SIGSTOP, and SIGCONT afterwards", partial(_signal_servers, signal.SIGSTOP)),
+    "haproxy": Fault("HAProxy on {node} gets SIGKILL", _kill_haproxy, of_node=True),
+    "daemon": Fault("OpenSVC's daemon on {node} gets SIGKILL, and is started again", _kill_daemon, 10.0, True),
+    "slow": Fault(
+        "{node} is 200 ms farther from {peers}, and 1 % of the packets is lost", partial(_disturb_network, slow_links), 10.0, True
+    ),
+    "partition": Fault(
+        "{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_disturb_network, cut_links), 10.0, True, True
+    ),
+    "power": Fault("{node} reboots at once, without writing anything to its disks", _cut_power, 0.0, True, True),
     "manual": Fault("you make the fault, such as a power cut of {node}", lambda *_: None),
 }

@@ -66,10 +66,10 @@ class Op:
 
 def parse_ops(text: str) -> Tuple[Op, ...]:
     """Return the operations of a client's file. A last line still being written is left for the next reading."""
-    return tuple(_parse(line) for line in text.splitlines(keepends=True) if line.endswith("\n"))
+    return tuple(_parse_op(line) for line in text.splitlines(keepends=True) if line.endswith("\n"))
 
 
-def _parse(line: str) -> Op:
+def _parse_op(line: str) -> Op:
     try:
         number, at, latency, outcome, unknown, role = line.split()
         return Op(int(number), float(at), float(latency), Outcome(outcome), unknown == "1", "" if role == "-" else role)
@@ -140,7 +140,7 @@ class Ledger:
         return next((op.end for op in self.ops if op.ok and op.at >= moment), None)
 
 
-def lost(acked: AbstractSet[int], survivors: AbstractSet[int]) -> frozenset[int]:
+def find_lost_writes(acked: AbstractSet[int], survivors: AbstractSet[int]) -> frozenset[int]:
     """Acknowledged writes that the final master does not have."""
     return frozenset(acked - survivors)
 
@@ -160,7 +160,7 @@ class Summary:
     failed: int
     acked: int
     unknown: int
-    lost: Optional[int]
+    find_lost_writes: Optional[int]
     misrouted: int
     outcomes: Mapping[str, int]
 
@@ -183,13 +183,15 @@ def summarise(ledgers: Sequence[Ledger], survivors: Optional[Mapping[str, Abstra
         failed=max((len(each.failed) for each in ledgers), default=0),
         acked=sum(len(each.acked) for each in ledgers),
         unknown=sum(len(each.unknown) for each in ledgers),
-        lost=None if survivors is None else sum(len(lost(each.acked, _of(survivors, each))) for each in ledgers if each.writes),
+        lost=None
+        if survivors is None
+        else sum(len(find_lost_writes(each.acked, _find_survivors(survivors, each))) for each in ledgers if each.writes),
         misrouted=sum(each.misrouted for each in ledgers),
         outcomes=dict(sorted(Counter(op.outcome.value for each in ledgers for op in each.ops).items())),
     )
 
 
-def _of(survivors: Mapping[str, AbstractSet[int]], ledger: Ledger) -> AbstractSet[int]:
+def _find_survivors(survivors: Mapping[str, AbstractSet[int]], ledger: Ledger) -> AbstractSet[int]:
     if ledger.client not in survivors:
         raise ConfigError(f"client {ledger.client}: its writes were not read back; pass its set to summarise()")
     return survivors[ledger.client]

@@ -49,21 +49,21 @@ class Load(NamedTuple):
         return False
 
 
-def of_database(target: Target, listener: Endpoint) -> Load:
+def make_database_load(target: Target, listener: Endpoint) -> Load:
     """Return the load for a database, with the resource's own login."""
     assert target.system
     drill = load_drill(target.system.name)
     return Load("--listener", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
 
 
-def of_page(url: str) -> Load:
+def make_page_load(url: str) -> Load:
     """Return the load for a web page. Only GET: a drill cannot know what a web service would make of a write."""
     if "@" in url.partition("//")[2].partition("/")[0]:
         raise ConfigError("--url has a login, which the verdict would show; write that into ~/.netrc")
     return Load("--url", url, lambda seconds: _Page(url, seconds), (OSError, ValueError), writes=False)
 
 
-def of_volume(target: Target, mount: Path, victim: str) -> Load:
+def make_volume_load(target: Target, mount: Path, victim: str) -> Load:
     """Return the load for a volume. It writes on a node that runs the service; on the victim only while no other does."""
 
     def opened(seconds: float) -> DrillClient:
@@ -72,7 +72,7 @@ def of_volume(target: Target, mount: Path, victim: str) -> Load:
         if not nodes:
             target.host.sleep(0.1)
             raise ApplyError(f"{target.path} runs nowhere")
-        return _File(Dialogue(target.reach(min(nodes, key=victim.__eq__), LONG), serve_file, mount))
+        return _File(Dialogue(target.reach(min(nodes, key=lambda node: node == victim), LONG), serve_file, mount))
 
     return Load("--mount", str(mount), opened)
 
@@ -146,7 +146,7 @@ def _operate_on_file(mount: Path, word: str, number: int) -> List[int]:
             numbers.seek(max(0, numbers.seek(0, os.SEEK_END) // WIDTH - number) * WIDTH)
             text = numbers.read().replace(b"\0", b" ")
     # After the read, or an unmount in between would look like a lost file.
-    if str(mount.resolve()) not in (line.split()[4].replace("\\040", " ") for line in _mounts()):
+    if str(mount.resolve()) not in (line.split()[4].replace("\\040", " ") for line in _read_mounts()):
         raise ApplyError(f"--mount {mount}: nothing is mounted there; name the volume's mount point")
     if word == "drop":
         file.unlink(missing_ok=True)
@@ -158,5 +158,5 @@ def _operate_on_file(mount: Path, word: str, number: int) -> List[int]:
     return [int(digits) for digits in text.split() if digits.isdigit()]
 
 
-def _mounts() -> list[str]:
+def _read_mounts() -> list[str]:
     return Path("/proc/self/mountinfo").read_text("utf-8", "replace").splitlines()

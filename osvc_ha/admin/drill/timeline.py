@@ -62,7 +62,7 @@ def tell_events(host: Host, where: Whereabouts) -> Told:
 
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
     """Read the events from this node's logs. followers: a pattern for theirs."""
-    found = list(_of_server(load_drill(target.system.name), target.config, node)) if target.system else []
+    found = list(_read_server_events(load_drill(target.system.name), target.config, node)) if target.system else []
     service = target.read().object(target.path)
     logs = list(map(Path, glob.glob(followers)))
     if not target.system and service.topology != "flex":
@@ -73,35 +73,41 @@ def own_events(target: Target, node: str, followers: str) -> List[Event]:
     for log in logs:
         lines = last_lines(log)
         own = log.parent.name == short_name(target.path)
-        for line in lines if own else filter(named.search, lines):
+        for line in lines:
+            if not own and not named.search(line):
+                continue
             with suppress(ValueError):
-                found.extend(event for event in _of_follower(node, *parse_line(line), not target.system) if own or event.stage)
+                found.extend(event for event in _parse_follower_events(node, *parse_line(line), not target.system) if own or event.stage)
     return sorted(found)[-MOST:]
 
 
-def _of_server(drill: Drill, config: object, node: str) -> Iterator[Event]:
+def _read_server_events(drill: Drill, config: object, node: str) -> Iterator[Event]:
     for line in filter(re.compile("|".join(drill.stages)).search, last_lines(drill.log(config))):
         with suppress(ValueError, LookupError, TypeError):
             at, text = drill.parse(line)
             yield Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text)
 
 
-def _of_follower(node: str, at: float, logger: str, text: str, placed: bool = False) -> Iterator[Event]:
-    """placed: the proxies follow the service's placement, and not a leader."""
+def _parse_follower_events(node: str, at: float, logger: str, text: str, placed: bool = False) -> Iterator[Event]:
+    """Yield the events in a line of a follower's log. placed: the proxies follow the service's placement, and not a leader."""
     took = TOOK.match(text) if logger.endswith(".takeover") else None
     if took:
         # The line is written when all is done.
-        yield Event(at - float(took[3]), node, "noticed", took[1])
-        yield Event(at - float(took[3]) + 0.001, node, "" if took[2].startswith("nothing is asked") else "asked", took[2])
+        began = at - float(took[3])
+        stage = "" if took[2].startswith("nothing is asked") else "asked"
+        yield Event(began, node, "noticed", took[1])
+        yield Event(began + 0.001, node, stage, took[2])
     elif logger.endswith(".fast_path") and "failed" not in text and "refuses" not in text:
         yield Event(at, node, "proxy moved", text.partition(": ")[2])
     elif placed and PLACED.match(text):
         yield Event(at, node, "proxy moved", text)
+    elif re.match("dns: (create|update|delete) ", text):
+        yield Event(at, node, "DNS moved", text)
     else:
-        yield Event(at, node, "DNS moved" if re.match("dns: (create|update|delete) ", text) else "", text)
+        yield Event(at, node, "", text)
 
 
-def all_events(target: Target) -> Tuple[List[Event], List[str]]:
+def gather_events(target: Target) -> Tuple[List[Event], List[str]]:
     """Return those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
     notes = []
 
@@ -120,7 +126,7 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
     return sorted(event for events in of_each(ask, target.read().object(target.path).scope).values() for event in events), sorted(notes)
 
 
-def last_failover(events: Sequence[Event]) -> List[Event]:
+def select_last_failover(events: Sequence[Event]) -> List[Event]:
     """Return the events around the last promotion, or the last start of an application."""
     times = [event.at for event in events if event.stage in ("promoted", STARTED)]
     if not times:

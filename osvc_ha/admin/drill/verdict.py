@@ -25,7 +25,10 @@ Points = Sequence[Tuple[float, float]]
 
 
 class Verdict(NamedTuple):
-    """Times are seconds since the fault was ordered. lost: None when the numbers could not be read. lacks: why the service is not whole."""
+    """Holds the result of a drill.
+
+    Times are seconds since the fault was ordered. lost: None when the numbers could not be read. lacks: why the service is not whole.
+    """
 
     service: str
     fault: str
@@ -36,7 +39,7 @@ class Verdict(NamedTuple):
     stale_reads: int
     lacks: str
     events: Sequence[Event]
-    rates: Mapping[str, Points]
+    count_rates: Mapping[str, Points]
     notes: Sequence[str]
 
     @property
@@ -46,7 +49,7 @@ class Verdict(NamedTuple):
 
     @property
     def stages(self) -> Dict[str, float]:
-        """When each was first reached."""
+        """Map each stage to when it was first reached."""
         found: Dict[str, float] = {}
         for event in self.events:
             # After a planned move the old server ends, which is noticed, too.
@@ -60,7 +63,8 @@ class Verdict(NamedTuple):
 
     def rows(self) -> Iterator[Tuple[str, str]]:
         """Yield the rows for people."""
-        yield "verdict", "passed" if self.passed else f"failed: {self.lacks or 'acknowledged writes are missing'}"
+        why = self.lacks or "acknowledged writes are missing"
+        yield "verdict", "passed" if self.passed else f"failed: {why}"
         yield "leader", f"{self.leaders[0]}, then {self.leaders[1] or 'none'}"
         yield from ((f"outage of the {name}", f"{seconds:.2f} s") for name, seconds in self.outage.items())
         if "writer" in self.outage:
@@ -75,25 +79,25 @@ class Verdict(NamedTuple):
         keys = " and ".join(f'<b class="{name}">{name}</b>' for name in self.rates)
         return f"""<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>{title}</title><style>{STYLE}</style>
-<h1>{title}</h1>{_table(list(self.rows()))}
-<h2>Operations a second of {keys}</h2>{_chart(self.rates, {"fault": 0.0, **self.stages})}
-<h2>What the logs say</h2>{_table([(f"{event.at:.2f} s", event.node, event.text) for event in self.events])}</html>
+<h1>{title}</h1>{_render_table(list(self.rows()))}
+<h2>Operations a second of {keys}</h2>{_render_chart(self.rates, {"fault": 0.0, **self.stages})}
+<h2>What the logs say</h2>{_render_table([(f"{event.at:.2f} s", event.node, event.text) for event in self.events])}</html>
 """
 
 
-def rates(ledger: Ledger, zero: float) -> List[Tuple[float, float]]:
+def count_rates(ledger: Ledger, zero: float) -> List[Tuple[float, float]]:
     """Return (seconds since zero, successes a second), in whole steps."""
     counts = Counter(int((op.end - ledger.since) / STEP) for op in ledger.ops if op.ok)
     steps = range(int((ledger.until - ledger.since) / STEP))
     return [(round(ledger.since - zero + (step + 0.5) * STEP, 2), round(counts[step] / STEP)) for step in steps]
 
 
-def _table(rows: Sequence[Sequence[str]]) -> str:
+def _render_table(rows: Sequence[Sequence[str]]) -> str:
     return "<table>" + "".join("<tr>" + "".join(f"<td>{escape(cell)}</td>" for cell in row) + "</tr>" for row in rows) + "</table>"
 
 
-def _chart(series: Mapping[str, Points], marks: Mapping[str, float]) -> str:
-    """Only the curves are stretched, so the words keep their size on a phone. Each mark has a line of its own."""
+def _render_chart(series: Mapping[str, Points], marks: Mapping[str, float]) -> str:
+    """Return the rates as SVG. Only the curves are stretched, so the words keep their size on a phone. Each mark has a line of its own."""
     times = [*marks.values(), *(at for points in series.values() for at, _ in points)]
     first = min(times)
     width = max(times) - min(times) or 1

@@ -12,7 +12,7 @@ from typing import Callable, Dict, Optional, Tuple
 from osvc_ha import __version__
 from osvc_ha.admin.install import client, drivers
 from osvc_ha.admin.install.places import AgentPython, agent_python, find_places
-from osvc_ha.admin.install.plan import desired, desired_gone, foreign, notes, plan
+from osvc_ha.admin.install.plan import describe_foreign_files, desired, desired_gone, list_notes, plan
 from osvc_ha.admin.install.state import Actual, Desired, Places
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, find_om
@@ -36,7 +36,7 @@ class Node:
 
     @property
     def agent(self) -> str:
-        """2.1, 3, or "" for none."""
+        """The agent's version as `install` prints it: 2.1, 3, or "" for none."""
         return self.om.version if self.om else ""
 
 
@@ -48,9 +48,9 @@ class Answer:
     """
 
     steps: Plan
-    foreign: Tuple[str, ...]
+    describe_foreign_files: Tuple[str, ...]
     drivers: Dict[str, str]
-    notes: Tuple[str, ...] = ()
+    list_notes: Tuple[str, ...] = ()
     silent: bool = False
 
     @property
@@ -70,27 +70,27 @@ def find_node(host: Host) -> Node:
 
 
 def look(node: Node, gone: bool) -> Answer:
-    """The steps to do, without doing them. gone: for an uninstall. May raise ObserveError."""
-    wanted = _wanted(node, gone)
+    """Return the steps to do, without doing them. gone: for an uninstall. May raise ObserveError."""
+    wanted = _choose_desired(node, gone)
     actual = _observe(node, wanted)
-    return _answer(node, wanted, actual, plan(actual, wanted, node.places))
+    return _make_answer(node, wanted, actual, plan(actual, wanted, node.places))
 
 
 def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
     """Do the steps; the answer lists them. ApplyError names the step that failed; earlier ones stay done."""
-    wanted = _wanted(node, gone)
+    wanted = _choose_desired(node, gone)
     actual = _observe(node, wanted)
     todo = plan(actual, wanted, node.places)
     files = tuple(step for step in todo if step.do in client.FILES)
     if files and not gone:
         # The import of the drivers can only be tested now. The label tells the other nodes the result.
-        _take(files, node, report)
-        actual = replace(actual, drivers=_import_errors(node))
+        _take_steps(files, node, report)
+        actual = replace(actual, drivers=_find_import_errors(node))
         reported = tuple(step for step in plan(actual, wanted, node.places) if step.do not in client.FILES)
-        _take(reported, node, report)
+        _take_steps(reported, node, report)
         todo = (*files, *reported)
     else:
-        _take(todo, node, report)
+        _take_steps(todo, node, report)
     if files:
         # pip syncs nothing, and a hook that a power cut has emptied would leave the cluster frozen.
         os.sync()
@@ -98,10 +98,10 @@ def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
     left = plan(after, wanted, node.places)
     if left:
         raise ApplyError("steps are still needed after the install: " + "; ".join(step.line for step in left))
-    return _answer(node, wanted, after, todo)
+    return _make_answer(node, wanted, after, todo)
 
 
-def _take(steps: Plan, node: Node, report: Callable[[Step], None]) -> None:
+def _take_steps(steps: Plan, node: Node, report: Callable[[Step], None]) -> None:
     for step in steps:
         report(step)
         try:
@@ -110,7 +110,7 @@ def _take(steps: Plan, node: Node, report: Callable[[Step], None]) -> None:
             raise ApplyError(f"{step.do} {step.on}: {error}") from error
 
 
-def _wanted(node: Node, gone: bool) -> Desired:
+def _choose_desired(node: Node, gone: bool) -> Desired:
     return desired_gone(node.places) if gone else desired(node.places, node.agent, __version__)
 
 
@@ -118,56 +118,59 @@ def _observe(node: Node, wanted: Desired) -> Actual:
     actual = client.observe(node.places, node.om, node.host)
     # Drivers can only be imported after their links exist.
     ready = not wanted.gone and not any(step.do == "link" for step in plan(actual, wanted, node.places))
-    return replace(actual, drivers=_import_errors(node)) if ready else actual
+    return replace(actual, drivers=_find_import_errors(node)) if ready else actual
 
 
-def _import_errors(node: Node) -> Dict[str, str]:
-    return drivers.import_errors(node.python, node.places.drivers, node.host) if node.python else {}
+def _find_import_errors(node: Node) -> Dict[str, str]:
+    return drivers.find_import_errors(node.python, node.places.drivers, node.host) if node.python else {}
 
 
-def _answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
-    reported = notes(actual, wanted) + (() if wanted.gone else _old_daemon(node))
-    return Answer(steps, foreign(actual, wanted, node.places), dict(actual.drivers), reported, bool(actual.silence))
+def _make_answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
+    reported = list_notes(actual, wanted)
+    old_daemon = None if wanted.gone else _describe_old_daemon(node)
+    if old_daemon:
+        reported += (old_daemon,)
+    return Answer(steps, describe_foreign_files(actual, wanted, node.places), dict(actual.drivers), reported, bool(actual.silence))
 
 
 def links_to_make(node: Node) -> Tuple[str, ...]:
     """Return the missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
-    wanted = _wanted(node, False)
+    wanted = _choose_desired(node, False)
     actual = client.observe(node.places, None, node.host)
-    return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *foreign(actual, wanted, node.places))
+    return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *describe_foreign_files(actual, wanted, node.places))
 
 
-def driver_state(node: Node) -> Tuple[Optional[Dict[str, str]], str]:
+def driver_state(node: Node) -> Tuple[Optional[Dict[str, str]], Optional[str]]:
     """Return agent 2.1's import errors by driver (None with another agent), and a reason to restart its daemon. May raise ObserveError."""
     if node.python is None:
-        return None, ""
-    return drivers.import_errors(node.python, node.places.drivers, node.host), "".join(_old_daemon(node))
+        return None, None
+    return drivers.find_import_errors(node.python, node.places.drivers, node.host), _describe_old_daemon(node)
 
 
-def _old_daemon(node: Node) -> Tuple[str, ...]:
-    """Does the daemon of agent 2.1 still use older drivers?
+def _describe_old_daemon(node: Node) -> Optional[str]:
+    """Return a sentence if the daemon of agent 2.1 still uses older drivers; else None.
 
     It imports a service's drivers when it first loads the service's config, and keeps them until it ends (utilities/drivers.py:
     importlib.import_module does not read a file twice).
     """
     if node.om is None or node.places.agent_root is None or node.places.site is None:
-        return ()
+        return None
     try:
         feed = Feed(node.host)
-        users = drivers.users_of(feed.read(), node.places.drivers)
+        users = drivers.list_users(feed.read(), node.places.drivers)
         if not users:
-            return ()
+            return None
         started = float(feed.status["listener"]["created"])
         reported = feed.status["monitor"]["nodes"][local_name()]["services"]["config"]
         edited = {full_path(path): float(about["updated"]) for path, about in reported.items()}
     except (HaError, KeyError, TypeError, ValueError):
         # Without a running daemon there is no old driver in memory.
-        return ()
+        return None
     links = (node.places.agent_root / "osvc_ha", *(node.places.site / name for name in node.places.drivers))
-    changed = drivers.newest(node.places.package, links)
+    changed = drivers.read_last_change(node.places.package, links)
     if changed <= started:
-        return ()
-    users = drivers.known_before(users, changed, edited, find_agent().socket.parent.parent, node.host)
+        return None
+    users = drivers.select_known_before(users, changed, edited, find_agent().socket.parent.parent, node.host)
     if not users:
-        return ()
-    return (f"the agent's daemon still uses older drivers for {', '.join(users)}; restart it: om daemon restart",)
+        return None
+    return f"the agent's daemon still uses older drivers for {', '.join(users)}; restart it: om daemon restart"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Dict, Optional, Tuple
 
-from osvc_ha.admin.install.drivers import users_of
-from osvc_ha.admin.install.plan import wanted_links
+from osvc_ha.admin.install.drivers import list_users
+from osvc_ha.admin.install.plan import list_wanted_links
 from osvc_ha.admin.install.state import HOOK, LABEL, REJOIN, Actual, Agent, Found, Places
 from osvc_ha.agents.feed import Feed, local_name
 from osvc_ha.agents.om import Om
@@ -21,8 +21,8 @@ from osvc_ha.planner.types import Step
 
 def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
     """Return the present state. ObserveError when a path cannot be read. An agent that does not answer is no error."""
-    paths = {*map(Path, wanted_links(places)), *_links_of_ours(places)}
-    entries = {str(path): look(path) for path in sorted(paths)}
+    paths = {*map(Path, list_wanted_links(places)), *_list_our_links(places)}
+    entries = {str(path): look_at_path(path) for path in sorted(paths)}
     files = [places.share / name for name in places.files]
     dull = tuple(str(file) for file in files if not os.access(file, os.X_OK))
     unlinked = [name for name in places.drivers if places.site and not os.path.lexists(places.site / name)]
@@ -32,7 +32,7 @@ def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
         return Actual(entries, dull, None, str(error))
 
 
-def look(path: Path) -> Found:
+def look_at_path(path: Path) -> Found:
     """Return what exists at a path. Links are not followed."""
     try:
         mode = path.lstat().st_mode
@@ -45,16 +45,17 @@ def look(path: Path) -> Found:
     return Found("directory" if stat.S_ISDIR(mode) else "file")
 
 
-def _links_of_ours(places: Places) -> Tuple[Path, ...]:
+def _list_our_links(places: Places) -> Tuple[Path, ...]:
     """Return every link in directories that only osvc_ha uses, and every link to one of its drivers, also from other versions."""
     folders = [places.stable / "bin", places.stable / "hooks", *(places.stable / "service_templates" / version for version in ("2.1", "3"))]
-    found = [path for folder in folders for path in _entries(folder) if path.is_symlink()]
-    for group in _entries(places.site / "resource") if places.site else ():
-        found += [path for path in _entries(group) if path.is_symlink() and "/osvc_ha/site_opensvc/" in os.readlink(path)]
+    found = [path for folder in folders for path in _list_entries(folder) if path.is_symlink()]
+    groups = _list_entries(places.site / "resource") if places.site else ()
+    for group in groups:
+        found += [path for path in _list_entries(group) if path.is_symlink() and "/osvc_ha/site_opensvc/" in os.readlink(path)]
     return tuple(found)
 
 
-def _entries(folder: Path) -> Tuple[Path, ...]:
+def _list_entries(folder: Path) -> Tuple[Path, ...]:
     try:
         return tuple(sorted(folder.iterdir()))
     except (FileNotFoundError, NotADirectoryError):
@@ -72,7 +73,7 @@ def _read_agent(om: Om, unlinked: Sequence[str], host: Host) -> Agent:
         # A stopped daemon does not know the other nodes, and checks every service when it starts.
         return agent
     others = tuple(sorted(name for name, node in cluster.nodes.items() if name != local_name() and node.labels.get(LABEL)))
-    return replace(agent, others=others, driverless=users_of(cluster, unlinked))
+    return replace(agent, others=others, driverless=list_users(cluster, unlinked))
 
 
 def apply(step: Step, places: Places, om: Optional[Om]) -> None:
@@ -83,10 +84,10 @@ def apply(step: Step, places: Places, om: Optional[Om]) -> None:
         except OSError as error:
             raise ApplyError(f"{error.filename or step.on}: {error.strerror}") from error
     elif om is not None:
-        _tell(om, step)
+        _tell_agent(om, step)
 
 
-def _tell(om: Om, step: Step) -> None:
+def _tell_agent(om: Om, step: Step) -> None:
     section = step.on.strip("[]")
     if step.do in ("hook", "hook-rejoin"):
         om.set_cluster({f"{section}.{key}": value for key, value in step.args})
@@ -102,7 +103,7 @@ def _tell(om: Om, step: Step) -> None:
         raise ApplyError(f"{step.do}: unknown step; this is a bug in osvc_ha")
 
 
-def _link(path: Path, args: Mapping[str, str], places: Places) -> None:
+def _make_link(path: Path, args: Mapping[str, str], places: Places) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     if not path.is_symlink():
         # symlink_to fails if a file has appeared in the meantime, so none is replaced.
@@ -113,11 +114,11 @@ def _link(path: Path, args: Mapping[str, str], places: Places) -> None:
     os.replace(fresh, path)
 
 
-def _executable(path: Path, args: Mapping[str, str], places: Places) -> None:
+def _make_executable(path: Path, args: Mapping[str, str], places: Places) -> None:
     path.chmod(path.stat().st_mode | 0o111)
 
 
-def _unlink(path: Path, args: Mapping[str, str], places: Places) -> None:
+def _remove_link(path: Path, args: Mapping[str, str], places: Places) -> None:
     if path.is_symlink():
         path.unlink()
     if path == places.command:
@@ -143,4 +144,8 @@ def _remove_if_empty(folder: Path) -> bool:
     return True
 
 
-FILES: Dict[str, Any] = {"link": _link, "executable": _executable, "unlink": _unlink}
+FILES: Dict[str, Callable[[Path, Mapping[str, str], Places], None]] = {
+    "link": _make_link,
+    "executable": _make_executable,
+    "unlink": _remove_link,
+}

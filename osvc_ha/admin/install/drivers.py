@@ -33,7 +33,7 @@ print(json.dumps(told))
 """
 
 
-def import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Dict[str, str]:
+def find_import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Dict[str, str]:
     """Map driver (``resource/app/haredis.py``) -> its import error in the agent's Python, "" if it has none.
 
     ObserveError when that Python does not run.
@@ -53,14 +53,14 @@ def import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Di
     return {name: str(reported.get(module, "not tried")) for module, name in modules.items()}
 
 
-def types_of(drivers: Iterable[str]) -> Tuple[str, ...]:
+def list_types(drivers: Iterable[str]) -> Tuple[str, ...]:
     """Return the values of ``type =`` for these drivers."""
     return tuple(PurePath(name).stem for name in drivers)
 
 
-def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
+def list_users(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
     """Return the objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
-    types = set(types_of(drivers))
+    types = set(list_types(drivers))
     return tuple(
         path
         for path, service in sorted(cluster.objects_here().items())
@@ -68,22 +68,22 @@ def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
     )
 
 
-def known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> Tuple[str, ...]:
+def select_known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> Tuple[str, ...]:
     """Return the objects that the agent knew before the drivers ``changed``. Its daemon still has their older drivers.
 
     edited: path -> time of the last change of its config. var: the agent's directory for objects. Times in seconds since the epoch.
     """
-    return tuple(path for path in users if min(met(path, var, host), edited.get(path, 0.0)) <= changed)
+    return tuple(path for path in users if min(read_first_seen(path, var, host), edited.get(path, 0.0)) <= changed)
 
 
-def met(path: str, var: Path, host: Host) -> float:
-    """Return when agent 2.1 created its directory for an object (full path) below ``var``, which happens when it first sees it; inf if
-    unknown.
+def read_first_seen(path: str, var: Path, host: Host) -> float:
+    """Return when agent 2.1 first saw an object (full path), in seconds since the epoch; inf if unknown.
 
-    The config may have been edited later. In seconds since the epoch.
+    It then creates the object's directory below ``var``. The config may have been edited later.
     """
     namespace, kind, name = path.split("/")
-    directory = var.joinpath(*(() if namespace == "root" else ("namespaces", namespace)), kind, name)
+    top = var if namespace == "root" else var / "namespaces" / namespace
+    directory = top / kind / name
     try:
         # Python's library cannot read a file's birth time.
         reported = host.run(("stat", "--format=%W", str(directory))).out.strip()
@@ -93,7 +93,7 @@ def met(path: str, var: Path, host: Host) -> float:
     return float(reported) if reported.isdecimal() and int(reported) else math.inf
 
 
-def newest(package: Path, links: Iterable[Path]) -> float:
+def read_last_change(package: Path, links: Iterable[Path]) -> float:
     """Return when the package or a link to it was last changed, in seconds since the epoch. May raise ObserveError."""
     try:
         changed = [file.stat().st_mtime for file in package.rglob("*.py")]

@@ -17,8 +17,8 @@ from osvc_ha.planner.types import Plan, Step
 ABSENT = Found("absent")
 
 
-def wanted_links(places: Places) -> Dict[str, str]:
-    """Map each path to target of every link that a node needs."""
+def list_wanted_links(places: Places) -> Dict[str, str]:
+    """Map the path of every link that a node needs to its target."""
     links = {places.stable / "bin" / "osvc-ha": places.program}
     links.update({places.stable / name: places.share / name for name in places.files})
     if places.command is not None:
@@ -32,7 +32,7 @@ def wanted_links(places: Places) -> Dict[str, str]:
 
 def desired(places: Places, agent: str, version: str) -> Desired:
     """Return everything installed. agent: 2.1, 3, or "" for none."""
-    links = wanted_links(places)
+    links = list_wanted_links(places)
     # Hooks without a suffix are programs. The others are modules that these import.
     programs = tuple(str(places.share / name) for name in places.files if name.startswith("hooks/") and "." not in PurePath(name).name)
     return Desired(links, tuple(links), programs, str(places.hook), EVENTS.get(agent, ""), version if agent else "")
@@ -40,7 +40,7 @@ def desired(places: Places, agent: str, version: str) -> Desired:
 
 def desired_gone(places: Places) -> Desired:
     """Return everything removed."""
-    return Desired({}, tuple(wanted_links(places)), gone=True)
+    return Desired({}, tuple(list_wanted_links(places)), gone=True)
 
 
 def is_ours(path: str, found: Found, places: Places) -> bool:
@@ -57,12 +57,12 @@ def is_ours(path: str, found: Found, places: Places) -> bool:
 
 def plan(actual: Actual, wanted: Desired, places: Places) -> Plan:
     """Return the steps in order. Files come first, so that the agent is never pointed to a missing one."""
-    links = (*_make(actual, wanted, places), *_executable(actual, wanted), *_unmake(actual, wanted, places))
-    reported = tuple(_tell(actual, wanted))
+    links = (*_plan_links(actual, wanted, places), *_plan_executables(actual, wanted), *_plan_unlinks(actual, wanted, places))
+    reported = tuple(_plan_agent_config(actual, wanted))
     return (*reported, *links) if wanted.gone else (*links, *reported, *_recheck_services(actual))
 
 
-def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
+def describe_foreign_files(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
     """Return a sentence for each foreign file that is in the way, or that an uninstall leaves."""
     reported = []
     for path in wanted.kept:
@@ -75,7 +75,7 @@ def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
     return tuple(reported)
 
 
-def notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
+def list_notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
     """Return the information for the operator beside the steps."""
     agent = actual.agent
     if actual.silence:
@@ -91,7 +91,7 @@ def notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
     return ()
 
 
-def _make(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
+def _plan_links(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
     for path, target in sorted(wanted.links.items()):
         found = actual.entries.get(path, ABSENT)
         if found.kind == "absent":
@@ -100,24 +100,26 @@ def _make(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
             yield Step("link", path, f"points to {found.target}, not to {target}", (("target", target),))
 
 
-def _executable(actual: Actual, wanted: Desired) -> Iterator[Step]:
+def _plan_executables(actual: Actual, wanted: Desired) -> Iterator[Step]:
     for path in wanted.programs:
         if path in actual.dull:
             yield Step("executable", path, "this hook is not executable, so the agent could not run it")
 
 
-def _unmake(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
+def _plan_unlinks(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
     for path, found in sorted(actual.entries.items()):
         if path not in wanted.links and is_ours(path, found, places):
             yield Step("unlink", path, "created by osvc-ha install" if wanted.gone else "no longer part of osvc_ha")
 
 
 def _recheck_services(actual: Actual) -> Iterator[Step]:
-    for path in actual.agent.driverless if actual.agent else ():
+    if actual.agent is None:
+        return
+    for path in actual.agent.driverless:
         yield Step("recheck", path, "the agent has checked it without our drivers, so `provision` would succeed and start nothing")
 
 
-def _tell(actual: Actual, wanted: Desired) -> Iterator[Step]:
+def _plan_agent_config(actual: Actual, wanted: Desired) -> Iterator[Step]:
     agent = actual.agent
     if agent is None:
         return
@@ -168,15 +170,18 @@ TOLD: Dict[str, str] = {
 }
 
 
-def summary(steps: Plan, places: Places) -> Tuple[str, ...]:
+def summarise_steps(steps: Plan, places: Places) -> Tuple[str, ...]:
     """Return one sentence per kind of step, in the order of the steps."""
-    counted = Counter(_of(step, places) for step in steps)
+    counted = Counter(_describe_step(step, places) for step in steps)
     return tuple(words.format(count=count, s="" if count == 1 else "s") for words, count in counted.items())
 
 
-def _of(step: Step, places: Places) -> str:
+def _describe_step(step: Step, places: Places) -> str:
+    """Return the sentence for a step, in which the number of links is still to be filled in."""
     if step.do in TOLD:
         return TOLD[step.do].format(on=step.on, value=dict(step.args).get("value", ""))
     ours = PurePath(step.on).is_relative_to(places.stable) or PurePath(step.on) == places.command
-    what, where = ("program, hooks, templates and manual", places.stable) if ours else ("drivers for agent 2.1", places.agent_root)
-    return f"{DONE[step.do]} {what} {'in' if step.do == 'link' else 'from'} {where} ({{count}} link{{s}})"
+    what = "program, hooks, templates and manual" if ours else "drivers for agent 2.1"
+    where = places.stable if ours else places.agent_root
+    preposition = "in" if step.do == "link" else "from"
+    return f"{DONE[step.do]} {what} {preposition} {where} ({{count}} link{{s}})"

@@ -29,7 +29,7 @@ REJOIN_EVENTS: Mapping[str, str] = {"2.1": f"{PEER_LOST} hb_beating monitor_star
 
 
 def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[str, str], ...]:
-    """Return its keywords."""
+    """Return the keywords of the hook that undoes the agent's own freeze."""
     return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.admin.drill.ledger import Outcome, lost, summarise
+from osvc_ha.admin.drill.ledger import Outcome, find_lost_writes, summarise
 from osvc_ha.lab import load, processes
 from osvc_ha.lab.load import Client, collect, survivors
 from osvc_ha.lab.processes import Run
@@ -78,7 +78,7 @@ def test_kill_and_restart_is_seen_as_an_outage(run: Run, start_redis: Start, per
     assert len(ledger.unknown) <= 1
     kept = survivors([client], redis.address, redis.port)
     assert kept["w"] <= ledger.acked | ledger.unknown
-    assert before <= lost(ledger.acked, kept["w"]) and kept["w"] & ledger.acked
+    assert before <= find_lost_writes(ledger.acked, kept["w"]) and kept["w"] & ledger.acked
 
 
 def test_writes_deleted_behind_its_back_are_counted_as_lost(run: Run, start_redis: Start) -> None:
@@ -95,7 +95,7 @@ def test_writes_deleted_behind_its_back_are_counted_as_lost(run: Run, start_redi
     redis.ask("LPOP", clients[1].key, "5")
     redis.ask("DEL", clients[2].key)
     kept = survivors(clients, redis.address, redis.port)
-    assert [lost(ledger.acked, kept[ledger.client]) for ledger in ledgers[:2]] == [{7}, {1, 2, 3, 4, 5}]
+    assert [find_lost_writes(ledger.acked, kept[ledger.client]) for ledger in ledgers[:2]] == [{7}, {1, 2, 3, 4, 5}]
     assert summarise(ledgers, kept).lost == 6 + len(ledgers[2].acked)
 
 

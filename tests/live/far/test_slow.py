@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from osvc_ha.admin.drill.faults import DELAY, slow
+from osvc_ha.admin.drill.faults import DELAY, slow_links
 from osvc_ha.host import Host
 from osvc_ha.lab import far_lab
 from osvc_ha.lab.apart import apart
@@ -49,7 +49,7 @@ def main():
         shell(f"ip link add here type veth peer there netns {peer.pid}; {plug.format('here', 1)}")
         shell(f"echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter; nsenter --net --target {peer.pid} sh -ec '{plug.format('there', 2)}'")
         with contextlib.ExitStack() as undo:
-            slow(Host(), PEERS, 60, undo)
+            slow_links(Host(), PEERS, 60, undo)
             seen = {"slow": round_trips(1), "ssh": round_trips(22)}
         left = shell("nft list tables; (ip -4 rule; ip -6 rule; ip link) | grep -E 'fwmark|drill' || true")
         json.dump({**seen, "after": round_trips(1), "left": left}, sys.stdout)

@@ -10,7 +10,7 @@ import pytest
 
 from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
 from osvc_ha.admin.drill.timeline import Event
-from osvc_ha.admin.drill.verdict import Verdict, rates
+from osvc_ha.admin.drill.verdict import Verdict, count_rates
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.plugins.drills import SCRATCH
@@ -111,7 +111,9 @@ def test_a_paused_mongo_primary_loses_nothing(mongo):
 @pytest.mark.parametrize("width", [340, 1280])
 def test_the_page_fits_a_phone_and_a_desktop(width, tmp_path):
     """It loads nothing, whatever a log holds."""
-    points = rates(Ledger.of("writer", (Op(number, number / 100, 0.001, Outcome.OK) for number in range(900) if number // 100 != 2)), 2)
+    points = count_rates(
+        Ledger.of("writer", (Op(number, number / 100, 0.001, Outcome.OK) for number in range(900) if number // 100 != 2)), 2
+    )
     events = [Event(0.1, "n1", "noticed", "<script></script>" + "long" * 80), Event(6.9, "n2", "proxy moved", "")]
     page = Verdict(
         "prod/svc/a", "kill", ("n1", "n2"), {"writer": 1}, 800, 0, 0, "", events, {"writer": points, "reader": points}, []

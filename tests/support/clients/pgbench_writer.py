@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome, lost
+from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome, find_lost_writes
 from osvc_ha.lab.process import Process
 from osvc_ha.lab.processes import wait_until
 from tests.support.stores.postgres_server import PATIENCE, Server
@@ -64,7 +64,7 @@ class Account:
     """What became of one run. torn: transactions that are half there. invented: rows beyond the one whose fate is unknown."""
 
     acked: int
-    lost: int
+    find_lost_writes: int
     unknown_kept: int
     torn: int
     invented: int
@@ -84,7 +84,7 @@ def weigh(ledgers: Mapping[int, Ledger], rows: Iterable[str], torn: int) -> Acco
     beyond = {client: there - told.get(client, frozenset()) for client, there in kept.items()}
     return Account(
         acked=sum(map(len, told.values())),
-        lost=sum(len(lost(acked, kept.get(client, set()))) for client, acked in told.items()),
+        lost=sum(len(find_lost_writes(acked, kept.get(client, set()))) for client, acked in told.items()),
         unknown_kept=sum(len(more) == 1 for more in beyond.values()),
         torn=torn,
         invented=sum(max(0, len(more) - 1) for more in beyond.values()),

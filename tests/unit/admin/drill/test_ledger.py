@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome, lost, parse_ops, summarise
+from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome, find_lost_writes, parse_ops, summarise
 from osvc_ha.planner.errors import ConfigError
 
 MICROSECOND = 1e-6
@@ -64,8 +64,8 @@ def test_unanswered_write_is_neither_acknowledged_nor_lost() -> None:
     """A write that was sent and not answered may be there or not, and neither is a loss."""
     ledger = Ledger.of("w", [ok(1.0, number=1), bad(2.0, Outcome.RESET, unknown=True, number=2), bad(3.0, number=3), ok(4.0, number=4)])
     assert (ledger.acked, ledger.unknown) == ({1, 4}, {2})
-    assert lost(ledger.acked, {1, 2, 4}) == lost(ledger.acked, {1, 4}) == frozenset()
-    assert lost(ledger.acked, {2, 4}) == {1}
+    assert find_lost_writes(ledger.acked, {1, 2, 4}) == find_lost_writes(ledger.acked, {1, 4}) == frozenset()
+    assert find_lost_writes(ledger.acked, {2, 4}) == {1}
 
 
 def test_reader_acknowledges_nothing() -> None:
@@ -141,6 +141,6 @@ def test_outage_covers_every_stall_and_every_failure(ops: tuple[Op, ...]) -> Non
 def test_lost_and_kept_add_up_to_acknowledged(ops: tuple[Op, ...], survivors: set[int]) -> None:
     """Each acknowledged write is either kept or lost, and nothing else is lost."""
     acked = Ledger.of("w", ops).acked
-    gone = lost(acked, survivors)
+    gone = find_lost_writes(acked, survivors)
     assert gone <= acked and not gone & survivors
     assert len(gone) + len(acked & survivors) == len(acked)

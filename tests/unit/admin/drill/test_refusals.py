@@ -3,7 +3,7 @@
 import pytest
 
 from osvc_ha.admin.drill.faults import Order, refuse_harmful
-from osvc_ha.admin.drill.loads import of_page
+from osvc_ha.admin.drill.loads import make_page_load
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.rolling import order_nodes
@@ -47,5 +47,5 @@ def test_a_cut_link_is_refused_for_a_service_at_its_other_end_too():
 def test_a_password_in_a_url_is_refused_and_not_shown():
     """Progress, errors and the page would all have it."""
     with pytest.raises(HaError, match="netrc") as refused:
-        of_page("https://me:hunter2@shop.example.com/")
+        make_page_load("https://me:hunter2@shop.example.com/")
     assert "hunter2" not in str(refused.value)

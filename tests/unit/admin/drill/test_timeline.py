@@ -8,7 +8,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from osvc_ha.admin.drill.timeline import Event, all_events, last_failover, own_events
+from osvc_ha.admin.drill.timeline import Event, gather_events, own_events, select_last_failover
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.planner.registry import find_systems, load_system
@@ -58,11 +58,11 @@ def test_a_clock_that_is_ahead_does_not_change_the_order(tmp_path):
     for node, ahead, ago in (("n1", 600, 50), ("n2", 0, 10)):
         (tmp_path / node).write_text(answer_with([[[now + ahead - ago, node, "", ""]], now + ahead]).out)
     (tmp_path / "n3").write_text("Welcome")
-    events, notes = all_events(target_of("redis", tmp_path))
+    events, notes = gather_events(target_of("redis", tmp_path))
     assert [one.node for one in events] == ["n1", "n2"] and "clock of n1" in notes[0] and "n3 are missing" in notes[-1]
 
 
 def test_only_the_last_failover_is_told():
     """Even if the one before was seconds ago."""
     events = [Event(at, "n1", stage, "") for at, stage in ((9, "noticed"), (10, "promoted"), (20, "noticed"), (21, "promoted"), (900, ""))]
-    assert last_failover(events) == events[2:4]
+    assert select_last_failover(events) == events[2:4]

@@ -9,7 +9,7 @@ import pytest
 
 from osvc_ha.admin.install import Answer
 from osvc_ha.admin.install import places as finding
-from osvc_ha.admin.install.plan import summary
+from osvc_ha.admin.install.plan import summarise_steps
 from osvc_ha.admin.install.state import Places
 
 Run = Callable[..., Answer]
@@ -17,7 +17,7 @@ Run = Callable[..., Answer]
 
 def test_it_says_what_it_did_and_lists_no_links(run: Run, places: Places) -> None:
     """A sentence for each kind of thing, and nothing is called missing that is there now."""
-    told = summary(run().steps, places)
+    told = summarise_steps(run().steps, places)
     assert len(told) == 5
     assert f"linked program, hooks, templates and manual in {places.stable} (5 links)" in told
     assert not [line for line in told if "missing" in line]

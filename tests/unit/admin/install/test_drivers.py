@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.admin.install import places as where
-from osvc_ha.admin.install.drivers import import_errors, known_before, met, newest, users_of
+from osvc_ha.admin.install.drivers import find_import_errors, list_users, read_first_seen, read_last_change, select_known_before
 from osvc_ha.admin.install.places import AgentPython, agent_python, find_places
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
@@ -35,7 +35,7 @@ def root(tmp_path: Path) -> Path:
 
 def test_each_driver_that_cannot_be_imported_is_named_with_its_error(root: Path, host: Host) -> None:
     """The agent itself would say nothing: it drops the resource."""
-    told = import_errors(AgentPython(root, sys.executable), DRIVERS, host)
+    told = find_import_errors(AgentPython(root, sys.executable), DRIVERS, host)
     assert told["resource/app/haredis.py"] == ""
     assert "pymongo_that_is_not_there" in told["resource/app/hawrong.py"]
     assert "ModuleNotFoundError" in told["resource/app/hagone.py"]
@@ -43,14 +43,14 @@ def test_each_driver_that_cannot_be_imported_is_named_with_its_error(root: Path,
 
 def test_importing_leaves_nothing_behind(root: Path, host: Host) -> None:
     """No compiled file in the agent's tree."""
-    import_errors(AgentPython(root, sys.executable), DRIVERS, host)
+    find_import_errors(AgentPython(root, sys.executable), DRIVERS, host)
     assert list(root.rglob("*.pyc")) == []
 
 
 def test_a_python_that_is_not_there_is_said(root: Path, host: Host) -> None:
     """OSVC_PYTHON names something else: cannot tell, rather than broken drivers."""
     with pytest.raises(ObserveError, match=r"/nowhere/python.*not found"):
-        import_errors(AgentPython(root, "/nowhere/python"), DRIVERS, host)
+        find_import_errors(AgentPython(root, "/nowhere/python"), DRIVERS, host)
 
 
 def test_the_agents_defaults_are_read_as_a_shell_reads_them(tmp_path: Path, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +78,7 @@ def test_a_daemon_that_loaded_a_driver_is_known_by_the_services(tmp_path: Path) 
     ours = Object("root/svc/cache", ("n1",), {}, config={"app#1": {"type": "haredis"}})
     theirs = Object("root/svc/web", ("n1",), {}, config={"app#1": {"type": "simple"}})
     cluster = Cluster("1", "c", "n1", {}, {one.path: one for one in (ours, theirs)})
-    assert users_of(cluster, ("resource/app/haredis.py",)) == ("root/svc/cache",)
+    assert list_users(cluster, ("resource/app/haredis.py",)) == ("root/svc/cache",)
 
 
 def test_a_new_link_counts_as_new_code(tmp_path: Path) -> None:
@@ -86,11 +86,11 @@ def test_a_new_link_counts_as_new_code(tmp_path: Path) -> None:
     (tmp_path / "package").mkdir()
     (tmp_path / "package" / "a.py").touch()
     os.utime(tmp_path / "package" / "a.py", (1000, 1000))
-    assert newest(tmp_path / "package", ()) == 1000
+    assert read_last_change(tmp_path / "package", ()) == 1000
     link = tmp_path / "link"
     link.symlink_to("package")
     os.utime(link, (2000, 2000), follow_symlinks=False)
-    assert newest(tmp_path / "package", (link,)) == 2000
+    assert read_last_change(tmp_path / "package", (link,)) == 2000
 
 
 def test_since_when_the_agent_knows_an_object_is_told_by_its_directory(tmp_path: Path, host: Host) -> None:
@@ -100,17 +100,17 @@ def test_since_when_the_agent_knows_an_object_is_told_by_its_directory(tmp_path:
         os.utime(directory, (1000, 1000))
     for path in ("prod/svc/web", "root/svc/web"):
         # Not every file system keeps a time of birth.
-        assert abs(met(path, tmp_path, host) - time.time()) < 60 or met(path, tmp_path, host) == math.inf
-    assert met("prod/svc/gone", tmp_path, host) == math.inf
+        assert abs(read_first_seen(path, tmp_path, host) - time.time()) < 60 or read_first_seen(path, tmp_path, host) == math.inf
+    assert read_first_seen("prod/svc/gone", tmp_path, host) == math.inf
 
 
 def test_only_a_service_from_before_the_drivers_asks_for_a_restart(tmp_path: Path, host: Host) -> None:
     """One that was made after them has had the daemon import what is there; one that was edited since is older than its config says."""
     directory = tmp_path / "namespaces" / "prod" / "svc" / "old"
     directory.mkdir(parents=True)
-    if met("prod/svc/old", tmp_path, host) == math.inf:
+    if read_first_seen("prod/svc/old", tmp_path, host) == math.inf:
         pytest.skip("this file system keeps no time of birth")
     now = time.time()
     edited = {"prod/svc/old": now + 900, "prod/svc/new": now + 900, "prod/svc/plain": now}
-    assert known_before(edited, now + 60, edited, tmp_path, host) == ("prod/svc/old", "prod/svc/plain")
-    assert known_before(edited, now - 60, edited, tmp_path, host) == ()
+    assert select_known_before(edited, now + 60, edited, tmp_path, host) == ("prod/svc/old", "prod/svc/plain")
+    assert select_known_before(edited, now - 60, edited, tmp_path, host) == ()
