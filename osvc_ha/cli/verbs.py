@@ -40,12 +40,12 @@ def switchover(target: Target, to: str, meant_for: str, seconds: int, yes: bool,
     With Redis, MongoDB and Patroni, the old leader runs on as a replica. A failover service is moved by OpenSVC.
     """
     refuse_wrong_node(target, meant_for)
-    leader = switching.leader_of(target, to)
+    leader = switching.find_leader(target, to)
     if leader == to:
         return shape.show(form, {"from": leader, "to": to, "messages": [], "done": False}, [f"{to} leads already"])
     if switching.hands_over(target) and leader != target.read().local and not meant_for:
         targets.forward_command(target, leader, meant_for=leader)
-    steps = switching.plan(target, leader, to)
+    steps = switching.plan_switchover(target, leader, to)
     heir = switching.carry_out(target, steps, leader, to, seconds, shape.progress()) if yes else to
     lines = [f"{heir} leads {target.path} in place of {leader}"] if yes else [step.why for step in steps]
     return show(form, Result({"from": leader, "to": heir}, lines), yes)
@@ -100,7 +100,7 @@ def rotate_password(target: Target, file: str, finish: bool, seconds: int, yes: 
         raise ConfigError(f"{target.path}: is no service of {' or '.join(offering('rotation'))} with a password_file; name another")
     if wrong := trouble("--new", str(file), target.host) if file else "--new is missing; name a file with the new password":
         raise ConfigError(wrong)
-    password = rotation.checked(read_password(str(file), target.host))
+    password = rotation.check_password(read_password(str(file), target.host))
     return show(form, rotation.rotate(target, own, password, finish, yes, seconds, shape.progress()), yes)
 
 

@@ -25,15 +25,16 @@ def read_node_ports(cluster: Cluster, host: Host) -> NodePorts:
     """Compare the published ports with the labels, and the labels with this node's kernel. cluster: with the nodes' addresses."""
     listeners = discover(cluster).listeners
     restrictions, mistakes = read_restrictions(cluster, host)
-    unlabelled = tuple(
-        OpenService(path, tuple(ports), tuple(_list_keywords(service, ports)))
-        for path, service in sorted(cluster.objects.items())
-        if (ports := _find_unlabelled(service, listeners))
-    )
+    unlabelled = []
+    for path, service in sorted(cluster.objects.items()):
+        ports = _find_unlabelled(service, listeners)
+        if ports:
+            unlabelled.append(OpenService(path, tuple(ports), tuple(_list_keywords(service, ports))))
     try:
-        return NodePorts(unlabelled, mistakes, tuple(firewall.find_unenforced(restrictions, host)) if restrictions else ())
+        unenforced = tuple(firewall.find_unenforced(restrictions, host)) if restrictions else ()
     except HaError as error:
-        return NodePorts(unlabelled, mistakes, error=str(error))
+        return NodePorts(tuple(unlabelled), mistakes, error=str(error))
+    return NodePorts(tuple(unlabelled), mistakes, unenforced)
 
 
 def _find_unlabelled(service: Object, listeners: Sequence[Listener]) -> List[str]:

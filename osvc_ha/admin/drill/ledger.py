@@ -160,7 +160,7 @@ class Summary:
     failed: int
     acked: int
     unknown: int
-    find_lost_writes: Optional[int]
+    lost: Optional[int]
     misrouted: int
     outcomes: Mapping[str, int]
 
@@ -175,6 +175,9 @@ def summarise(ledgers: Sequence[Ledger], survivors: Optional[Mapping[str, Abstra
 
     ConfigError when a writer is missing from ``survivors``: silence would count as no loss.
     """
+    lost = None
+    if survivors is not None:
+        lost = sum(len(find_lost_writes(each.acked, _find_survivors(survivors, each))) for each in ledgers if each.writes)
     return Summary(
         clients=len(ledgers),
         outage_reconnecting=max((each.outage for each in ledgers if not each.persistent), default=None),
@@ -183,9 +186,7 @@ def summarise(ledgers: Sequence[Ledger], survivors: Optional[Mapping[str, Abstra
         failed=max((len(each.failed) for each in ledgers), default=0),
         acked=sum(len(each.acked) for each in ledgers),
         unknown=sum(len(each.unknown) for each in ledgers),
-        lost=None
-        if survivors is None
-        else sum(len(find_lost_writes(each.acked, _find_survivors(survivors, each))) for each in ledgers if each.writes),
+        lost=lost,
         misrouted=sum(each.misrouted for each in ledgers),
         outcomes=dict(sorted(Counter(op.outcome.value for each in ledgers for op in each.ops).items())),
     )

@@ -151,7 +151,9 @@ def _operate_on_file(mount: Path, word: str, number: int) -> List[int]:
     if word == "drop":
         file.unlink(missing_ok=True)
     elif word != "newest":
-        flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW | (os.O_CREAT | os.O_EXCL if word == "prepare" else 0)
+        flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW
+        if word == "prepare":
+            flags |= os.O_CREAT | os.O_EXCL
         with open(os.open(file, flags, 0o600), "wb", 0) as written:
             written.write(f"{number:>{WIDTH - 1}}\n".encode())
             os.fsync(written.fileno())

@@ -39,7 +39,7 @@ class Verdict(NamedTuple):
     stale_reads: int
     lacks: str
     events: Sequence[Event]
-    count_rates: Mapping[str, Points]
+    rates: Mapping[str, Points]
     notes: Sequence[str]
 
     @property

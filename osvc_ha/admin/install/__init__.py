@@ -48,9 +48,9 @@ class Answer:
     """
 
     steps: Plan
-    describe_foreign_files: Tuple[str, ...]
+    foreign: Tuple[str, ...]
     drivers: Dict[str, str]
-    list_notes: Tuple[str, ...] = ()
+    notes: Tuple[str, ...] = ()
     silent: bool = False
 
     @property

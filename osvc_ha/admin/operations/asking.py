@@ -49,25 +49,25 @@ def ask_services(cluster: Cluster, paths: Collection[str], host: Host) -> List[A
 
 
 def list_questions(cluster: Cluster, paths: Collection[str], planned: PlannedPorts, host: Host) -> Iterator[Question]:
-    """Yield those for the listeners and routes of these services."""
+    """Yield the questions for the listeners and routes of these services."""
     yield from list_listener_questions(cluster, paths)
     for name in find_systems(PART):
         yield from load_part(name, PART).list_questions(cluster, paths, planned, host)
 
 
 def ask_all(questions: Iterable[Question]) -> List[Answer]:
-    """Ask side by side."""
+    """Ask these questions side by side."""
     with ThreadPoolExecutor(AT_ONCE) as pool:
         return list(pool.map(ask, questions))
 
 
 def ask(question: Question) -> Answer:
-    """Ask once."""
+    """Ask one question, once."""
     with ExitStack() as opened:
         try:
             line = opened.enter_context(reach(question.address, question.port, CONNECT_SECONDS))
         except OSError as error:
-            return Answer(question, _spell(error), not isinstance(error, ConnectionError))
+            return Answer(question, _spell_error(error), not isinstance(error, ConnectionError))
         certificate = b""
         try:
             line.settimeout(distance.allow(ANSWER_SECONDS, 6, question.address))
@@ -75,19 +75,23 @@ def ask(question: Question) -> Answer:
                 context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
                 context.check_hostname = False
                 context.verify_mode = ssl.CERT_NONE
-                line = secure = opened.enter_context(context.wrap_socket(line, server_hostname=question.tls or None))
+                secure = opened.enter_context(context.wrap_socket(line, server_hostname=question.tls or None))
+                line = secure
                 certificate = secure.getpeercert(True) or b""
-            return Answer(question, _talk(line, question), certificate=certificate)
+            return Answer(question, _find_refusal(line, question), certificate=certificate)
         except OSError as error:
             # An alert comes from a server that wants a certificate from its clients.
-            return Answer(question, "" if "ALERT" in str(getattr(error, "reason", "")) else _spell(error), certificate=certificate)
+            if "ALERT" in str(getattr(error, "reason", "")):
+                return Answer(question, certificate=certificate)
+            return Answer(question, _spell_error(error), certificate=certificate)
 
 
-def _spell(error: OSError) -> str:
+def _spell_error(error: OSError) -> str:
     return "no answer in time" if isinstance(error, socket.timeout) else (error.strerror or str(error)).lower()
 
 
-def _talk(line: socket.socket, question: Question) -> str:
+def _find_refusal(line: socket.socket, question: Question) -> str:
+    """Send a question, and return why the answer is a refusal; "" if it is none."""
     if question.url:
         name, page = question.url
         line.sendall(f"GET {page} HTTP/1.1\r\nHost: {name}\r\nUser-Agent: osvc-ha\r\nConnection: close\r\n\r\n".encode())
@@ -103,9 +107,10 @@ def _talk(line: socket.socket, question: Question) -> str:
         return ""
     if not answer:
         return "the connection is closed without an answer"
-    status = int(found[1]) if question.url and (found := STATUS.match(answer)) else 0
-    return (
-        "Traefik has no route"
-        if status == 404 and answer.endswith(NO_ROUTE)
-        else (f"status {status}" if status >= 500 or status in MISDIRECTED else "")
-    )
+    found = STATUS.match(answer)
+    if not question.url or not found:
+        return ""
+    status = int(found[1])
+    if status == 404 and answer.endswith(NO_ROUTE):
+        return "Traefik has no route"
+    return f"status {status}" if status >= 500 or status in MISDIRECTED else ""

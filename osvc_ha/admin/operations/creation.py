@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from typing import Dict, List, NamedTuple, Set, Tuple
+from typing import Dict, List, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.cluster.agent_words import Words, list_creation_words
 from osvc_ha.cluster.bindings import access_of, beside, bindings_of
@@ -72,13 +72,13 @@ class Creation(NamedTuple):
         return Object(self.path, scope, {}, config={**template, **engine, "env": {**template["env"], **self.values}})
 
     @property
-    def engine(self) -> str:
-        """What runs an application's container; "" for another kind."""
-        return self.values.get("engine", ENGINES[0]) if self.kind is KINDS["app"] else ""
+    def engine(self) -> Optional[str]:
+        """What runs an application's container; None for another kind."""
+        return self.values.get("engine", ENGINES[0]) if self.kind is KINDS["app"] else None
 
     def list_words(self, folder: str) -> Words:
         """Return the words of the agent's command that creates the service. folder: that of the agent's templates."""
-        keywords = {f"{CONTAINER}.type": self.engine} if self.engine in ENGINES[1:] else {}
+        keywords = {f"{CONTAINER}.type": self.engine} if self.engine and self.engine in ENGINES[1:] else {}
         return list_creation_words(self.path, f"{folder}/{self.kind.template}.conf", self.values, keywords)
 
 
@@ -105,25 +105,30 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
     if name == "app" and path not in cluster.objects:
         _refuse_wrong_application(Creation(path, kind, values, False), cluster, templates[kind.template])
         values = {**_spread_application(path, cluster), **values}
-    needed = [(ingress or beside(path, "ingress"), KINDS["ingress"], dict[str, str]())] if "ingress" in kind.needs else []
-    etcd = _choose_etcd(path, values, cluster) if "etcd" in kind.needs else ""
+    etcd = _choose_etcd(path, values, cluster) if "etcd" in kind.needs else None
     if etcd == SHARED_ETCD and path not in cluster.objects:
         values = {**OF_SHARED_ETCD, **values}
     elif "etcd" in kind.needs and path not in cluster.objects:
         values = {**_fit_to_etcd(path, values, cluster), **values}
-    wanted = [*needed, *([(etcd, KINDS["etcd"], {})] if etcd else ()), (path, kind, values)]
+    wanted: List[Tuple[str, Kind, Mapping[str, str]]] = []
+    if "ingress" in kind.needs:
+        wanted.append((ingress or beside(path, "ingress"), KINDS["ingress"], {}))
+    if etcd:
+        wanted.append((etcd, KINDS["etcd"], {}))
+    wanted.append((path, kind, values))
     for where, made, _ in wanted:
-        if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
+        if (where in cluster.objects and not _has_system(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
 
 
-def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str:
-    """Return the service of etcd that has to be made for a store; "" for one that its user has named."""
+def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Optional[str]:
+    """Return the service of etcd that has to be made for a store; None for one that its user has named."""
     given = cluster.objects[path].env if path in cluster.objects else values
     own = beside(path, "etcd")
-    if named := given.get("etcd") or given.get("etcd_hosts"):
-        return SHARED_ETCD if named == SHARED_ETCD else ""
+    named = given.get("etcd") or given.get("etcd_hosts")
+    if named:
+        return SHARED_ETCD if named == SHARED_ETCD else None
     return SHARED_ETCD if given.get("image") and not cluster.objects.keys() & {path, own} else own
 
 
@@ -142,7 +147,7 @@ def _fit_to_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Dict
 
 
 def _refuse_wrong_application(creation: Creation, cluster: Cluster, template: Sections) -> None:
-    """The agents would make the service, and fail at its first start."""
+    """Raise ConfigError for an application that the agents would make, and then fail to start."""
     if not creation.values.get("image"):
         raise ConfigError("--env image: is missing; name the container's image, such as --env image=example/shop:1.4")
     if creation.engine not in ENGINES:
@@ -163,9 +168,14 @@ def _spread_application(path: str, cluster: Cluster) -> Dict[str, str]:
 
 
 def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
-    """Each ingress has every listener. On an address of another ingress, the new one would start and find all ports taken."""
-    for other in (service for service in cluster.objects.values() if _has(service, "haproxy")):
-        for node in (node for node in new.scope if node in other.scope):
+    """Raise ConfigError for a new ingress on an address of another one.
+
+    Each ingress has every listener. On an address of another ingress, the new one would start and find all ports taken.
+    """
+    ingresses = [service for service in cluster.objects.values() if _has_system(service, "haproxy")]
+    for other in ingresses:
+        common_nodes = [node for node in new.scope if node in other.scope]
+        for node in common_nodes:
             theirs = front_of(other, node)
             ours = front_of(new, node)
             if any(covers(one, two) or covers(two, one) for one in theirs for two in ours):
@@ -177,32 +187,34 @@ def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
 
 def ingress_of(cluster: Cluster) -> str:
     """Return the first service with HAProxy; "" without one."""
-    return next((path for path, service in sorted(cluster.objects.items()) if _has(service, "haproxy")), "")
+    return next((path for path, service in sorted(cluster.objects.items()) if _has_system(service, "haproxy")), "")
 
 
-def _has(service: Object, system: str) -> bool:
+def _has_system(service: Object, system: str) -> bool:
     return any(is_of(system, keys) for keys in service.config.values())
 
 
 def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
     """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
-    used = open_ports | set(claimed_ports(cluster))
-    etcd_port = ""
+    used = open_ports | set(list_claimed_ports(cluster))
+    etcd_port = None
     for creation in wanted:
         env = templates[creation.kind.template]["env"]
         values = dict(creation.values)
         if not creation.exists:
-            values.update(_free(creation, env, used))
+            values.update(_choose_free_ports(creation, env, used))
         if creation.kind.system == "etcd":
-            etcd_port = next(values_of(cluster.objects[creation.path], "etcd", "port")) if creation.exists else values.get("port", "")
-        if etcd_port not in ("", env.get("etcd_port", etcd_port)):
+            etcd_port = next(values_of(cluster.objects[creation.path], "etcd", "port")) if creation.exists else values.get("port")
+        if etcd_port and "etcd_port" in env and env["etcd_port"] != etcd_port:
             values.setdefault("etcd_port", etcd_port)
         yield creation._replace(values=values)
 
 
-def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[str, str]:
+def _choose_free_ports(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[str, str]:
+    """Return the ports that have to differ from the given ones or the template's, and add all of the service's to ``used``."""
     found = {}
-    for key, written in ((key, creation.values.get(key, env[key])) for key in creation.kind.fixed):
+    for key in creation.kind.fixed:
+        written = creation.values.get(key, env[key])
         if written != "0" and written in map(str, used):
             raise ConfigError(
                 f"{key}={written}: a node or a service uses that port; end what listens there, or set another with --env {key}=PORT"
@@ -214,11 +226,12 @@ def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[st
             raise ConfigError(f"--env {key}={written}: is no free port; leave the option out to get one")
         port = int(written) if key in creation.values else next(port for port in range(int(written), 65536) if port not in used)
         used.add(port)
-        found.update({key: str(port)} if str(port) != creation.values.get(key, env[key]) else {})
+        if str(port) != creation.values.get(key, env[key]):
+            found[key] = str(port)
     return found
 
 
-def claimed_ports(cluster: Cluster) -> Iterator[int]:
+def list_claimed_ports(cluster: Cluster) -> Iterator[int]:
     """Yield the ports of all services. A service that is stopped needs its ports again."""
     for listener in discover(cluster, cluster.containers).listeners:
         yield from (listener.port, listener.target_port, listener.check_port)

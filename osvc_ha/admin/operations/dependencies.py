@@ -44,13 +44,16 @@ def await_container(dependency: Dependency, seconds: float, read: Callable[[], C
     while True:
         state = ABSENT
         with suppress(HaError, ValueError):
-            state = _examine(dependency, read(), host)
-        if state in (MET, HOPELESS) or host.monotonic() - began >= (HEALTH_SECONDS if state == BUSY else seconds):
-            return "" if state == MET else f"{dependency.container} of {dependency.path} {state}"
+            state = _examine_dependency(dependency, read(), host)
+        if state == MET:
+            return ""
+        limit = HEALTH_SECONDS if state == BUSY else seconds
+        if state == HOPELESS or host.monotonic() - began >= limit:
+            return f"{dependency.container} of {dependency.path} {state}"
         host.sleep(EVERY)
 
 
-def _examine(dependency: Dependency, cluster: Cluster, host: Host) -> str:
+def _examine_dependency(dependency: Dependency, cluster: Cluster, host: Host) -> str:
     service = cluster.objects.get(dependency.path)
     if service is None:
         # The agents forget a service whose nodes are all lost.
@@ -58,7 +61,8 @@ def _examine(dependency: Dependency, cluster: Cluster, host: Host) -> str:
     scope = [node for node in service.scope if node in cluster.alive() and (service.topology != "flex" or node == cluster.local)]
     if not scope:
         return HOPELESS
-    if not (nodes := [node for node in scope if cluster.runs(service.path, node)]):
+    nodes = [node for node in scope if cluster.runs(service.path, node)]
+    if not nodes:
         has_failed = any(instance.state.endswith("failed") for instance in service.instances.values())
         return HOPELESS if has_failed and not cluster.standbys(service.path) else ABSENT
     # The container may be ready long before its service, which may even wait for the caller.

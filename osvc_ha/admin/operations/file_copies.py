@@ -33,7 +33,8 @@ def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *opt
     else:
         remote = (f"--rsh={spell_remote_shell()}", f"--rsync-path={shlex.join((*writing, 'rsync'))}")
         argv = [*reading, *RSYNC, *options, *remote, f"{SOURCE}/{file}", f"{node}:{TARGET}/{name}"]
-    if (done := orders.attempt(argv, seconds=LONGEST)).code not in (0, VANISHED):
+    done = orders.attempt(argv, seconds=LONGEST)
+    if done.code not in (0, VANISHED):
         words = " ".join(done.words.splitlines()[:2]).replace(SOURCE, folder).replace(TARGET, root)
         raise ApplyError(f"rsync of {source} to {node}: {words}")
 

@@ -68,8 +68,9 @@ def mark_begun(marks: Iterable[Mark], orders: Orders) -> None:
 
 def links_leaving(source: str) -> Iterator[str]:
     """Yield the symbolic links whose targets will not be replicated."""
-    for link in (f"{source}/{name}" for name, facts in walk_entries(Path(source)) if stat.S_ISLNK(facts.st_mode)):
-        if leaves_folder(link, source):
+    for name, facts in walk_entries(Path(source)):
+        link = f"{source}/{name}"
+        if stat.S_ISLNK(facts.st_mode) and leaves_folder(link, source):
             yield f"{link!r} is a link that leaves the folder; it is copied, and its target is not"
 
 
@@ -89,7 +90,7 @@ class Filling:
         self._orders = orders
         self.marks = {name: Mark(path, f"folder.{name}", orders.host) for name in sources}
         # Resolved once, so that a link which takes the place of one later is refused.
-        self._originals = {name: source and os.path.realpath(source) for name, source in sources.items()}
+        self._originals = {name: os.path.realpath(source) if source else None for name, source in sources.items()}
         self._begun: Dict[str, float] = {}
         self._filled = 0.0
 
@@ -110,7 +111,9 @@ class Filling:
 
     def find_newer_files(self, node: str) -> Iterator[str]:
         """Yield a sentence for each target on a node that has files which no import has put there."""
-        for name in (name for name, source in self.sources.items() if source and not self.marks[name].read()):
+        for name, source in self.sources.items():
+            if not source or self.marks[name].read():
+                continue
             target = f"{data_of(self.path)}/{name}"
             if self._orders.reach(node).ask(node_files.has_files, target):
                 yield f"{node} has files in {target}, which may be newer; move them away, or the original"
@@ -143,10 +146,13 @@ class Filling:
 
     def _copy(self, nodes: Sequence[str]) -> None:
         orders = self._orders
-        for newer in (newer for node in nodes for newer in self.find_newer_files(node)):
-            raise UnsafePlan(newer)
-        for mark in () if self._begun else self.marks.values():
-            mark.write()
+        for node in nodes:
+            newer = next(self.find_newer_files(node), None)
+            if newer:
+                raise UnsafePlan(newer)
+        if not self._begun:
+            for mark in self.marks.values():
+                mark.write()
         orders.say(f"{self.path}: copying {', '.join(filter(None, self.sources.values())) or 'no files'} to {', '.join(nodes)}")
         self._show_progress(lambda: of_each(self._copy_to, nodes), nodes)
         self._filled = orders.host.monotonic()
@@ -159,7 +165,8 @@ class Filling:
         peer = orders.reach(node, LONGEST)
 
         def copy_folder(name: str) -> None:
-            if not (source := self._originals[name]):
+            source = self._originals[name]
+            if source is None:
                 peer.ask(node_files.make_folders, [f"{data}/{name}"])
             elif since is None or not os.path.isdir(source):
                 # A write through mmap changes a file's date only once between two flushes.
@@ -190,13 +197,14 @@ class Filling:
         """Wait until the other nodes have the files. ApplyError as soon as a sender fails for good."""
         orders = self._orders
         service = self._orders.read().object(self.path)
-        active = next(iter(service.placed()), "")
+        active = next(iter(service.placed()), None)
         lacking = [node for node in service.scope if node != active]
 
         def have_files() -> bool:
             if active and way_of(service.config) in SENT:
                 self._refuse_failed_senders(active, lacking)
-            lacking[:] = (node for node, has in of_each(lambda node: self._has_files(node, service.config), lacking).items() if not has)
+            has_files = of_each(lambda node: self._has_files(node, service.config), lacking)
+            lacking[:] = [node for node, has in has_files.items() if not has]
             return not lacking
 
         def await_files() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from osvc_ha.admin.operations.creation import claimed_ports
+from osvc_ha.admin.operations.creation import list_claimed_ports
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.planner.errors import ConfigError
@@ -40,7 +40,7 @@ class Folders:
     def __init__(self, cluster: Cluster, templates: Mapping[str, Sections]) -> None:
         self._cluster = cluster
         self._templates = templates
-        ports = set(claimed_ports(cluster))
+        ports = set(list_claimed_ports(cluster))
         self._minors = (str(minor) for minor in range(100, 1000) if 7000 + minor not in ports)
 
     def config(self, path: str, way: str, home: str) -> Sections:
@@ -63,7 +63,7 @@ class Folders:
         return {**template, "env": env}
 
 
-def merged(service: Sections, folder: Sections) -> Sections:
+def merge_folder(service: Sections, folder: Sections) -> Sections:
     """Return a service with the resources, values and nodes of a folder."""
     found = dict(service)
     for name, keys in folder.items():
@@ -80,9 +80,10 @@ def with_copy(service: Sections, folder: Sections, source: str, target: str) -> 
         return renamed
     if service and renamed == service:
         raise ConfigError(f"the service's config does not name {source}, so it would not use the copy; write that path there in full")
-    if clashing := sorted(service.get("env", {}).keys() & folder["env"].keys() - {"nodes", "agent"}):
+    clashing = sorted(service.get("env", {}).keys() & (folder["env"].keys() - {"nodes", "agent"}))
+    if clashing:
         raise ConfigError(f"the folder needs {', '.join(clashing)} in the service's [env]; rename the service's own")
-    return merged(renamed, folder)
+    return merge_folder(renamed, folder)
 
 
 def without_folder(service: Sections, folder: Sections, node: str) -> Sections:

@@ -33,7 +33,7 @@ def supply_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
     before = target.find_image(reference)
     found = before
     if found is None or found.identity != wanted.image.identity:
-        found = _find_same(wanted.image, target) or _fetch_image(wanted, target, say)
+        found = _find_same_image(wanted.image, target) or _fetch_image(wanted, target, say)
     if ID.match(reference):
         target.note_ids({reference, found.id})
     elif "@" in reference:
@@ -48,12 +48,12 @@ def supply_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
     return found
 
 
-def _find_same(image: Image, store: ImageStore) -> Optional[Image]:
+def _find_same_image(image: Image, store: ImageStore) -> Optional[Image]:
     return next((other for other in store.list_images() if other.identity == image.identity), None)
 
 
 def _fetch_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
-    """A registry is asked first, by the digest, because its tag may have moved on."""
+    """Give a node an image that it lacks. A registry is asked first, by the digest, because its tag may have moved on."""
     image = wanted.image
     architecture = target.read_architecture()
     if not image.runs_on(architecture):
@@ -75,7 +75,10 @@ def _pull_digest(digest: str, target: ImageStore) -> Optional[Image]:
 
 
 def _pull_for_architecture(wanted: Wanted, architecture: str, target: ImageStore) -> Image:
-    """One digest stands for all architectures of a version. `docker load` would take an image that cannot run, and say nothing."""
+    """Pull the same version of an image for another architecture.
+
+    One digest stands for all architectures of a version. `docker load` would take an image that cannot run, and say nothing.
+    """
     image = f"the image {wanted.reference} of {wanted.source.node}"
     trouble = f"{image} is for {wanted.image.architecture}, and {target.node} is {architecture}"
     if wanted.is_for_store:
@@ -97,7 +100,7 @@ def _send_image(wanted: Wanted, target: ImageStore) -> Image:
         open_engine(source.engine, source.peer.host, COPY_SECONDS).send_image(wanted.image.id, source.peer, target.peer)
     except EngineError as error:
         failure = error.words
-    found = _find_same(wanted.image, target)
+    found = _find_same_image(wanted.image, target)
     if found and failure is None:
         return found
     if found:

@@ -89,10 +89,14 @@ def restore_image(need: Need, here: ImageStore, others: Sequence[ImageStore]) ->
 
 
 def _find_source(need: Need, stores: Sequence[ImageStore]) -> Optional[Wanted]:
-    """The image of a running container comes first, because a build may have given its name to one that was never deployed."""
+    """Return the image that a need means, on the first node that has it.
+
+    The image of a running container comes first, because a build may have given its name to one that was never deployed.
+    """
     for store in stores:
         for container in store.list_running():
-            if container.reference == need.reference and (image := store.find_image(container.image_id)):
+            image = store.find_image(container.image_id) if container.reference == need.reference else None
+            if image:
                 return Wanted(need.reference, image, store, need.is_for_store)
     for store in stores:
         if image := store.find_image(need.reference):
@@ -101,10 +105,12 @@ def _find_source(need: Need, stores: Sequence[ImageStore]) -> Optional[Wanted]:
 
 
 def _follow_members(need: Need, here: ImageStore, others: Sequence[ImageStore], say: Callable[[str], None]) -> None:
-    """The members of a store with a tag have agreed on the id that it had on one of them."""
+    """Get the image that a store's members run. The members of a store with a tag have agreed on the id that it had on one of them."""
     for store in others:
         for container in store.list_running():
-            if container.name.startswith(f"osvc_ha.{short_name(need.path)}.") and (image := store.find_image(container.image_id)):
+            is_member = container.name.startswith(f"osvc_ha.{short_name(need.path)}.")
+            image = store.find_image(container.image_id) if is_member else None
+            if image:
                 supply_image(Wanted(image.id, image, store, is_for_store=True), here, say)
 
 
@@ -167,7 +173,7 @@ class ImageKeeper:
                     retry = min(2 * retry, RESYNC_SECONDS)
 
     def _keep_all(self) -> bool:
-        """Return whether nothing is left to do. Each new failure is logged once."""
+        """Restore each missing image, and return whether nothing is left to do. Each new failure is logged once."""
         try:
             cluster = self._hosting.feed.read_settled()
         except HaError:

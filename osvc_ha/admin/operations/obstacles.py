@@ -56,10 +56,12 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
             if room > bytes_of(size):
                 found.append(f"{path}: its files need {room / 2**20:.0f}M, and the size is {size}; choose a larger one")
             room = 0 if path in cluster.objects and way_of(cluster.objects[path].config) else bytes_of(size)
-        for node in filling.folder["env"]["nodes"].split() if size else cluster.alive():
+        nodes = filling.folder["env"]["nodes"].split() if size else cluster.alive()
+        for node in nodes:
             needed[node] += room
             users[node].append(filling)
-    of_nodes = of_each(lambda node: _examine_node(node, users[node], needed[node], orders), filter(users.get, users)).values()
+    used_nodes = [node for node in users if users[node]]
+    of_nodes = of_each(lambda node: _examine_node(node, users[node], needed[node], orders), used_nodes).values()
     found += (obstacle for several in of_nodes for obstacle in several)
     return found
 

@@ -24,13 +24,17 @@ GREETINGS = {
 
 
 def list_listener_questions(cluster: Cluster, paths: Collection[str]) -> Iterator[Question]:
-    """Yield those for the listeners of these services."""
-    for listener in (listener for listener in discover(cluster).listeners if listener.path in paths):
-        yield from _ask_listener(listener, cluster, list_asked_nodes(cluster))
+    """Yield the questions for the listeners of these services."""
+    for listener in discover(cluster).listeners:
+        if listener.path in paths:
+            yield from _list_questions_for(listener, cluster, list_asked_nodes(cluster))
 
 
-def _ask_listener(listener: Listener, cluster: Cluster, nodes: Collection[str]) -> Iterator[Question]:
-    """A listener for replicas closes when none is left, and the service still serves."""
+def _list_questions_for(listener: Listener, cluster: Cluster, nodes: Collection[str]) -> Iterator[Question]:
+    """Yield a listener's question for each of these nodes.
+
+    A listener for replicas closes when none is left, and the service still serves.
+    """
     own = find_address("", cluster.local, cluster)
     check = listener.check
     allowed = not listener.allow or _is_among(own, listener.allow)
@@ -38,16 +42,17 @@ def _ask_listener(listener: Listener, cluster: Cluster, nodes: Collection[str]) 
         return
     # The check of Patroni has TLS at its own port.
     tls = listener.sni if listener.shares or (listener.check_tls and not check.port) else None
-    url = (
-        (listener.check_host or listener.sni or cluster.local, listener.http_path) if check.takes_path and not listener.check_cert else None
-    )
+    url = None
+    if check.takes_path and not listener.check_cert:
+        url = (listener.check_host or listener.sni or cluster.local, listener.http_path)
     greeting = GREETINGS.get(check.name.partition("-")[0], b"")
     for node, binds in fronts_of(cluster).items():
         try:
             bind = (*binds_of(listener, cluster.node(node), cluster.resolved), *binds)[0]
         except ConfigError:
             continue
-        if node in nodes and (address := find_address(bind, node, cluster)):
+        address = find_address(bind, node, cluster) if node in nodes else None
+        if address:
             yield Question(listener.path, f"port {listener.port}", node, address, listener.port, tls, url, greeting)
 
 

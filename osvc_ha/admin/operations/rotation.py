@@ -44,18 +44,23 @@ def rotate(
     target: Target, own: Mapping[str, Step], password: str, finish: bool, yes: bool, seconds: int, say: Callable[[str], None]
 ) -> Result:
     """Run each step on all nodes. own: the system's part of STEPS. With its step `retire`, both passwords work until ``finish``."""
-    wanted = {"check", "store", "use", *own, *(["proxy"] if _proxy_files(target) else [])} - (set() if finish else {"retire"})
+    wanted = {"check", "store", "use", *own}
+    if _list_proxy_files(target):
+        wanted.add("proxy")
+    if not finish:
+        wanted.discard("retire")
     steps = [name for name in STEPS if name in wanted]
-    for name in steps if yes else steps[:1]:
+    taken = steps if yes else ["check"]
+    for name in taken:
         say(STEPS[name])
-        _step_everywhere(target, name, password, seconds)
+        _take_step_everywhere(target, name, password, seconds)
     if yes and _is_generated(target):
         _await_stored(target, password, seconds)
     then = "the old password works until you repeat this with --finish" if "retire" in own and not finish else ""
     return Result({"steps": steps}, [STEPS[name] for name in steps], then)
 
 
-def checked(password: str) -> str:
+def check_password(password: str) -> str:
     """Refuse an unfit password. Sentinel writes it into its file without quotes, and SCRAM changes what is not ASCII."""
     note(password)
     if not re.fullmatch(r"[!-~]+", password) or set(password) & set("\"'\\"):
@@ -63,7 +68,7 @@ def checked(password: str) -> str:
     return password
 
 
-def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> None:
+def _take_step_everywhere(target: Target, step: str, password: str, seconds: int) -> None:
     if step == "store" and _is_generated(target):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)
@@ -81,7 +86,7 @@ def _is_generated(target: Target) -> bool:
 
 
 def _await_stored(target: Target, password: str, seconds: int) -> None:
-    """A start takes the password from its node's agent, and fails with the old one."""
+    """Wait until each node's agent shows the new password. A start takes the password from its node's agent, and fails with the old one."""
 
     def has_it(node: str) -> bool:
         try:
@@ -120,7 +125,7 @@ def take_step(host: Host, where: Whereabouts, step: str, password: str) -> None:
         own[step](target.system.desired(target.config, cluster, Verb.FOLLOW), password, host)
     if step == "store":
         # The password's own file comes last, because the others are recognised by its text.
-        for path, before in {**_proxy_logins(target), Path(file): ""}.items():
+        for path, before in {**_read_proxy_logins(target), Path(file): ""}.items():
             host.replace(path.resolve(), f"{before}{password}\n", 0o600)
         _tell_poolers(target)
     if step == "use" and step not in own:
@@ -138,9 +143,13 @@ def _reconcile_proxy(target: Target) -> None:
 
 
 def _tell_poolers(target: Target) -> None:
-    """A pooler looks its clients' passwords up with this one, and its follower would read the file only at the next resync."""
+    """Have this node's poolers take the new password.
+
+    A pooler looks its clients' passwords up with this one, and its follower would read the file only at the next resync.
+    """
     cluster = target.read()
-    for path in [path for path, _ in find_resources("pgbouncer", cluster)] or [""]:
+    paths = [path for path, _ in find_resources("pgbouncer", cluster)]
+    for path in paths or [""]:
         try:
             system, config = target.resource("pgbouncer", path)
         except ConfigError:
@@ -150,12 +159,12 @@ def _tell_poolers(target: Target) -> None:
             reconcile(system, config, cluster, Verb.FOLLOW, target.host)
 
 
-def _proxy_files(target: Target) -> set[Path]:
+def _list_proxy_files(target: Target) -> set[Path]:
     return {Path(listener.auth) for listener in discover(target.read()).listeners if listener.path == target.path and listener.auth}
 
 
-def _proxy_logins(target: Target) -> Dict[Path, str]:
+def _read_proxy_logins(target: Target) -> Dict[Path, str]:
     """Map the files of the service's listeners that hold its password to the text before it. A user of their own keeps its password."""
-    said = {file: (target.host.read(file) or "").strip().partition(":") for file in _proxy_files(target)}
+    said = {file: (target.host.read(file) or "").strip().partition(":") for file in _list_proxy_files(target)}
     password = read_password(target.config.password_file, target.host)
     return {file: user + colon for file, (user, colon, secret) in said.items() if secret == password}

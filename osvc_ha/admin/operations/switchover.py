@@ -22,7 +22,7 @@ def hands_over(target: Target) -> bool:
     return bool(target.system and operations_of(target.system.name).switchover)
 
 
-def leader_of(target: Target, to: str) -> str:
+def find_leader(target: Target, to: str) -> str:
     """Return the leader's node. HaError when there is no leader to move, or when ``to`` is no living node of the service."""
     cluster = target.read()
     service = cluster.object(target.path)
@@ -34,15 +34,16 @@ def leader_of(target: Target, to: str) -> str:
         raise UnsafePlan(f"--to {to}: that node is down; start it, or choose another")
     leader, lacks = target.state()
     if leader not in service.scope:
-        raise UnsafePlan(f"{target.path} has no leader on its nodes{lacks and f' ({lacks})'}; see `osvc-ha status {target.path}`")
+        why = f" ({lacks})" if lacks else ""
+        raise UnsafePlan(f"{target.path} has no leader on its nodes{why}; see `osvc-ha status {target.path}`")
     return leader
 
 
-def plan(target: Target, leader: str, to: str) -> Plan:
+def plan_switchover(target: Target, leader: str, to: str) -> Plan:
     """Return the steps. A system's plan is made on the leader's node. UnsafePlan when nobody can take over."""
     system = target.system
     cluster = target.read()
-    planner = system and operations_of(system.name).switchover
+    planner = operations_of(system.name).switchover if system else None
     if not (system and planner):
         if target.living() == [leader]:
             raise UnsafePlan(f"{target.path} has no other living node; start one")
@@ -59,11 +60,15 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
         say(steps[0].why)
         switch(target, to, seconds)
         await_end_of_order(target, seconds)
-    elif failure := one_by_one(target.system, target.config, steps, target.host, lambda step: say(step.why)):
-        raise failure
+    else:
+        failure = one_by_one(target.system, target.config, steps, target.host, lambda step: say(step.why))
+        if failure:
+            raise failure
     give_up = target.host.monotonic() + seconds
-    while (heir := target.state()[0]) in ("", leader) and target.host.monotonic() < give_up:
+    heir, _ = target.state()
+    while heir in ("", leader) and target.host.monotonic() < give_up:
         target.host.sleep(0.2)
+        heir, _ = target.state()
     if heir in ("", leader) or to not in ("", heir):
         raise NotConverged(f"{heir or 'nobody'} leads {target.path} after the switchover; see `osvc-ha status {target.path}`")
     return heir
@@ -94,7 +99,8 @@ def await_end_of_order(target: Target, seconds: int) -> None:
 def _await_move(target: Target, before: Sequence[str], to: str, seconds: int) -> None:
     def has_moved() -> bool:
         service = target.read().object(target.path)
-        return any(service.instances[node].state == "idle" for node in service.placed() if (node == to if to else node not in before))
+        heirs = {to} if to else set(service.placed()) - set(before)
+        return any(service.instances[node].state == "idle" for node in service.placed() if node in heirs)
 
     if not target.host.wait(has_moved, seconds, 0.5):
         raise NotConverged(f"{target.path} has not moved within {seconds} s; the agent was busy, and may still move it; see `om mon`")

@@ -25,7 +25,8 @@ PLAIN = "plain"
 def refuse_without_room(directory: str, orders: Orders) -> None:
     """Raise UnsafePlan unless the disk can hold a second copy of the files."""
     needed = ROOM * sum(node_files.measure_trees(orders.host, [f"{directory}/data/"]).values())
-    if needed > (free := node_files.read_free_bytes(orders.host, directory)):
+    free = node_files.read_free_bytes(orders.host, directory)
+    if needed > free:
         raise UnsafePlan(f"{orders.local} has {free >> 20} MB free in {directory}, and the files need {needed / 2**20:.0f} MB; make room")
 
 

@@ -8,8 +8,8 @@ from copy import deepcopy
 from functools import cache
 from typing import Dict, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.admin.operations.creation import claimed_ports
-from osvc_ha.admin.operations.folders import Folders, data_of, merged, way_of
+from osvc_ha.admin.operations.creation import list_claimed_ports
+from osvc_ha.admin.operations.folders import Folders, data_of, merge_folder, way_of
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
@@ -133,7 +133,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     _account_for_top(project, report)
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
-    used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
+    used = {*list_claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
     earlier = {key: value for service in existing.values() for key, value in service.env.items()}
 
     @cache
@@ -330,8 +330,8 @@ def _write_service(draft: Draft, folder: Sections, app: Sections, known: set[str
     if group.way and not group.pinned:
         env[FOLDERS] = " ".join(group.folders.values())
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
-    config = merged({"DEFAULT": {}, **whole, **ours, "env": env}, folder)
-    shown = merged({"DEFAULT": {}, **public, **ours, "env": env}, folder)
+    config = merge_folder({"DEFAULT": {}, **whole, **ours, "env": env}, folder)
+    shown = merge_folder({"DEFAULT": {}, **public, **ours, "env": env}, folder)
     files = draft.project.files
     originals = [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]
     if originals:

@@ -64,7 +64,7 @@ class Account:
     """What became of one run. torn: transactions that are half there. invented: rows beyond the one whose fate is unknown."""
 
     acked: int
-    find_lost_writes: int
+    lost: int
     unknown_kept: int
     torn: int
     invented: int

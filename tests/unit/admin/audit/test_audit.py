@@ -13,7 +13,7 @@ from osvc_ha.admin.audit.findings import LINK, report_of
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
-from osvc_ha.admin.operations.folders import merged
+from osvc_ha.admin.operations.folders import merge_folder
 from osvc_ha.agents.om import sections_in
 from osvc_ha.cli import tree
 from osvc_ha.cluster.imported import PROJECT
@@ -237,7 +237,7 @@ def test_a_folder_on_a_volume_moves_with_its_service(world):
 def test_a_server_in_snapshots_moves_and_files_beside_a_store_may_lag(world):
     """The shop has a binding to PostgreSQL."""
     world.add("files", "folder-snapshots")
-    world.objects[SHOP].config.update(merged(world.objects[SHOP].config, world.objects.pop("prod/svc/files").config))
+    world.objects[SHOP].config.update(merge_folder(world.objects[SHOP].config, world.objects.pop("prod/svc/files").config))
     world.set("shop env.folder=/srv/shop", "shop env.image=mariadb:11", "shop env.container_mounts=/srv/shop/data/db:/var/lib/mysql")
     assert world.row()[0] == "moves" and "a store in one container" not in world.said()
     assert "by snapshots, so a power cut loses" in world.said() and f"its files follow seconds behind {PG}" in world.said()
