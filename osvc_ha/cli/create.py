@@ -15,6 +15,7 @@ from osvc_ha.admin.doctor.used import used_here
 from osvc_ha.admin.install.places import find_places
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.url import urls_of
@@ -25,6 +26,7 @@ from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
 from osvc_ha.cluster.stores import KINDS as STORES
 from osvc_ha.cluster.types import Cluster, Sections, full_path
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
@@ -174,10 +176,12 @@ def _examine_here(planned: Cluster, host: Host) -> Readiness:
 def _check_engine(engine: str, host: Host) -> List[str]:
     """Return why this node cannot run a container, if it cannot."""
     try:
-        done = host.run([engine, "version"], ENGINE_SECONDS)
+        open_engine(engine, host, ENGINE_SECONDS).ping()
+    except EngineError as error:
+        return [f"`{engine} version` fails: {error.words} (start {engine})"]
     except ApplyError as error:
         return [f"{error} (install and start {engine})"]
-    return [f"`{engine} version` fails: {done.words} (start {engine})"] if done.code else []
+    return []
 
 
 def _examine_all(planned: Cluster, order: Order, via: str, seconds: int, say: Say, host: Host) -> Set[int]:

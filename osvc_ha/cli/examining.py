@@ -11,14 +11,15 @@ from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.resource import LastStart
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.engine_rules import has_lost_rules
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.risks import Examination
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import DOCKER, PODMAN
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.machine.ssh import split_via
@@ -34,7 +35,7 @@ from osvc_ha.plugins.terminal.service import Evaluated, evaluate_quickly, is_dis
 SECONDS = 10.0
 SECONDS_PER_SERVICE = 0.3
 AT_ONCE = 8
-ENGINES = ("docker", "podman")
+ENGINES = (DOCKER, PODMAN)
 FULL_PERCENT = 98
 # No service writes there.
 BOOT_DISKS = ("/boot", "/efi")
@@ -115,7 +116,8 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         risks = [*full_disks, *(engine_faults if containers else ())]
         if containers and reader.problems:
             return Examination(risks)
-        running = [name for name, engine in containers.items() if inspect(engine, "container", name, host).get("State", {}).get("Running")]
+        described = {name: open_engine(engine, host).find_container(name) for name, engine in containers.items()}
+        running = [name for name, container in described.items() if container and container.is_running]
         if instance is not None and instance.state == "start failed":
             risks += [(error, "") for error in list_trigger_errors(service, host)]
         # During a start or a stop, a part is missing by design.

@@ -8,15 +8,17 @@ from typing import List, Tuple
 
 import click
 
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import is_project, select_services
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine import ssh
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ConfigError, ObserveError
 from osvc_ha.plugins.terminal import shape, targets
-from osvc_ha.project.containers import DOCKER, RUNNING, find_store_system, list_containers, list_rows
+from osvc_ha.project.containers import RUNNING, find_store_system, list_containers, list_rows
 
 SECONDS = 30.0
 
@@ -62,8 +64,7 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
         chosen = max(reversed(running), key=lambda row: row.node == cluster.local)
         node = chosen.node
         engine = containers.get(chosen.container) or found.env.get("engine", DOCKER)
-        as_user = [f"--user={user}"] if user else []
-        argv = [engine, "exec", "-it" if has_terminal else "-i", *as_user, chosen.container, *argv]
+        argv = [*open_engine(engine, orders.host).spell_exec(chosen.container, has_terminal, user or None), *argv]
     if cluster.node(node).name != cluster.local:
         options = ["-qt"] if has_terminal else []
         argv = ssh.spell_command(node, argv, *options)

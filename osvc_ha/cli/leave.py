@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import List
@@ -28,7 +28,7 @@ from osvc_ha.project.apply.host_names import add_host_names_file, install_host_n
 from osvc_ha.project.apply.returning import Returning
 from osvc_ha.project.backup import staging
 from osvc_ha.project.backup.gathering import find_holder, gather_parts
-from osvc_ha.project.containers import DOCKER, RUNNING, list_rows
+from osvc_ha.project.containers import RUNNING, list_rows, start_containers, stop_containers
 from osvc_ha.project.records import Place, Record, read_record
 from osvc_ha.project.translate.earlier_imports import STEPS
 
@@ -130,10 +130,13 @@ def _stop_containers(paths: Sequence[str], orders: Orders, undoing: Undoing) -> 
     undoing.note(lambda orders: orders.for_each(Orders.thaw, frozen, "thawing"))
     orders.for_each(Orders.freeze, frozen, "freezing")
 
-    def order_containers(word: str, orders: Orders) -> None:
-        nodes = {row.node for row in rows}
-        of_each(lambda node: orders.finish([DOCKER, word, *(row.container for row in rows if row.node == node)], node), nodes)
+    def order_containers(order: Callable[[Host, List[str], float], None], orders: Orders) -> None:
+        def order_node(node: str) -> None:
+            orders.patiently().reach(node).ask(order, [row.container for row in rows if row.node == node], orders.seconds)
+
+        orders.host.sleep(0)
+        of_each(order_node, {row.node for row in rows})
 
     orders.say("stopping the containers")
-    undoing.note(partial(order_containers, "start"))
-    order_containers("stop", orders)
+    undoing.note(partial(order_containers, start_containers))
+    order_containers(stop_containers, orders)

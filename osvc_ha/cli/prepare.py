@@ -12,8 +12,8 @@ import click
 
 from osvc_ha.admin.operations.dependencies import HEALTH_SECONDS, Dependency, await_container
 from osvc_ha.admin.operations.folders import data_of
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.resource import noting
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cli.driver import Printer, Printing
 from osvc_ha.cluster.bindings import Access
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
@@ -97,7 +97,8 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     waits = (partial(await_other, text) for text in needs.after)
     run_together(lambda: reconcile(system, config, cluster, Verb.PROVISION, host, report), join_network, await_stores, *waits)
     for joined in list_joined(service, cluster.local):
-        if not inspect(config.engine, "container", joined.name, host).get("State", {}).get("Running"):
+        found = open_engine(config.engine, host).find_container(joined.name)
+        if not (found and found.is_running):
             write_hosts_file(joined, read_table(cluster.object(network)).with_nodes(cluster), cluster.local, host)
     for name in needs.healthy:
         _await_health(config.engine, name, host)
@@ -126,8 +127,8 @@ def _is_answering(access: Access, host: Host) -> bool:
 
 def _await_health(engine: str, name: str, host: Host) -> None:
     def health() -> str:
-        state = inspect(engine, "container", name, host).get("State", {})
-        return str((state.get("Health") or {}).get("Status", "without a health check")) if state.get("Running") else "not running"
+        container = open_engine(engine, host).find_container(name)
+        return (container.health or "without a health check") if container and container.is_running else "not running"
 
     host.wait(lambda: health() != "starting", HEALTH_SECONDS, EVERY)
     if (found := health()) != "healthy":

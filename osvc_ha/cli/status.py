@@ -130,7 +130,9 @@ def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, 
 
     named = [name for name in names if is_project(name, cluster)]
     paths = [path for name in named for path in list_members(name, cluster)]
-    document["containers"] = [row._asdict() for row in list_rows(paths, Orders(0, lambda line: None, host))] if paths else []
+    document["containers"] = (
+        [row._asdict() for row in list_rows(paths, Orders(0, lambda line: None, host), only_to_show=True)] if paths else []
+    )
     document["backups"] = {}
     for project in named if names else list_projects(cluster):
         with suppress(HaError):

@@ -22,10 +22,11 @@ from osvc_ha.cluster.projects import is_project, list_imported, read_namespace, 
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.project.apply import output, reading
-from osvc_ha.project.apply.deploying import DOCKER, Deployment
+from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.updating import describe_update, replace_version, return_to, sort_by_dependencies
 from osvc_ha.project.apply.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
 from osvc_ha.project.records import BEFORE, find_record, read_record, store_records
@@ -134,7 +135,7 @@ def _update_image(service: Object, image: str, pull: bool, backup: bool, yes: bo
         keep_versions([version], hasty, undoing)
         undoing.note(partial(return_to, [version]))
         if pull:
-            hasty.run([engine, "pull", image], seconds=images.SECONDS)
+            images.open_images(engine, hasty).pull_image(image)
         images.pull_missing_image(engine, image, hasty)
         images.copy_image(engine, image, set(service.scope) - {orders.local}, hasty)
         replace_version(path, config, hasty)

@@ -11,18 +11,21 @@ from calendar import timegm
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.agents.sources.containers import command_of, inspect
+from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.client import Engine
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.kept_logs import list_kept_logs
 from osvc_ha.machine.untrusted import open_entry
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.registry import load_system
 
-from .containers import DOCKER, Container, find_store_system, list_containers
+from .containers import Container, find_store_system, list_containers
 
 SECONDS = 30.0
 EVERY = 0.5
@@ -72,8 +75,9 @@ class Reader:
         """Yield what has been written so far."""
         root = self._find_docker_root()
         for container in self._containers:
-            current = inspect(container.engine, "container", container.name, self._host).get("Id")
-            kept = (file for file in (list_kept_logs(Path(root), container.name) if root else ()) if file.name != current)
+            current = self._open_engine(container).find_container(container.name)
+            kept = list_kept_logs(Path(root), container.name) if root else []
+            kept = [file for file in kept if current is None or file.name != current.id]
             lines = [line for file in kept for line in self._read_kept(file, container.name)]
             lines += self._ask_engine(container) if current else ()
             lines = sorted((line for line in lines if line.time > self._since), key=lambda line: line.time)
@@ -87,7 +91,8 @@ class Reader:
         try:
             while not ended.wait(EVERY):
                 for container in self._containers:
-                    started = inspect(container.engine, "container", container.name, self._host).get("State", {}).get("StartedAt")
+                    current = self._open_engine(container).find_container(container.name)
+                    started = current and current.started_at
                     known, reader = readers.get(container.name, (None, None))
                     if started and started != known and (reader is None or reader.poll() is not None):
                         readers[container.name] = started, self._begin_reader(container, emit)
@@ -97,30 +102,31 @@ class Reader:
             for _, reader in readers.values():
                 reader.kill()
 
-    def _find_docker_root(self) -> str:
+    def _find_docker_root(self) -> Optional[str]:
         with suppress(HaError):
             if any(container.engine == DOCKER for container in self._containers):
-                return self._host.run([DOCKER, "info", "--format={{.DockerRootDir}}"], SECONDS).out.strip()
-        return ""
+                return open_engine_for_command(DOCKER, self._host, SECONDS).read_setup().root
+        return None
 
-    def _spell_command(self, container: Container, *options: str) -> List[str]:
-        return [*command_of(container.engine, self._host), "logs", "--timestamps", *options, container.name]
+    def _open_engine(self, container: Container) -> Engine:
+        return open_engine_for_command(container.engine, self._host, SECONDS)
 
     def _ask_engine(self, container: Container) -> List[Line]:
-        done = self._host.run(self._spell_command(container, f"--tail={self._tail or 1}"), SECONDS)
-        if done.code:
-            return [Line(int(self._host.now() * BILLION), container.name, f"(osvc-ha: its log cannot be read: {done.words})")]
+        try:
+            printed = self._open_engine(container).read_log(container.name, self._tail or 1, timestamps=True)
+        except EngineError as error:
+            return [Line(int(self._host.now() * BILLION), container.name, f"(osvc-ha: its log cannot be read: {error.words})")]
         # A carriage return has become a line feed.
         lines = []
         time = 0
-        for text in filter(None, f"{done.out}\n{done.err}".split("\n")):
+        for text in filter(None, printed.split("\n")):
             time = (own := read_time(text)) or time
             lines.append(Line(time, container.name, text.partition(" ")[2] if own else text))
         return lines
 
     def _begin_reader(self, container: Container, emit: Callable[[Line], None]) -> subprocess.Popen[str]:
         since = self._last[container.name] + 1
-        argv = self._spell_command(container, "--follow", f"--since={since // BILLION}.{since % BILLION:09}")
+        argv = self._open_engine(container).spell_log_stream(container.name, f"{since // BILLION}.{since % BILLION:09}")
         pipe = subprocess.PIPE
         reader = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=pipe, stderr=subprocess.STDOUT, encoding="utf-8", errors="replace")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
@@ -59,3 +60,62 @@ def test_only_agents_chooses_the_words_that_om_runs() -> None:
 def test_a_command_line_of_om_is_noticed(line: str) -> None:
     """In each form that somebody would write."""
     assert any(map(is_om_line, ast.walk(ast.parse(line))))
+
+
+ENGINE = re.compile(r"(?i)(?:.*[._])?(?:docker|podman|engine)(?:\.name|-compose)?")
+ENGINE_VERBS = """
+    build compose container cp create events exec image images import info inspect kill load logs manifest network ps pull restart rm rmi
+    run save start stop system tag update version volume wait
+"""
+ENGINE_IN_SCRIPT = re.compile(rf"\b(?:docker|podman) (?:{'|'.join(ENGINE_VERBS.split())})\b")
+
+
+def is_engine_line(node: ast.AST) -> bool:
+    """Is this a list that begins with an engine, words in which a verb follows one, or a shell's script that calls one?"""
+    if not isinstance(node, (ast.List, ast.Tuple, ast.Call)):
+        return False
+    if isinstance(node, ast.Call) and not ast.unparse(node.func).endswith(("run", "attempt", "finish", "command")):
+        return False
+    parts = node.args if isinstance(node, ast.Call) else node.elts
+    texts = [part.value if isinstance(part, ast.Constant) else None for part in parts]
+    if "-c" in texts or "-ec" in texts:
+        return any(ENGINE_IN_SCRIPT.search(ast.unparse(part)) for part in parts)
+    if isinstance(node, ast.List) and len(parts) > 1 and ENGINE.fullmatch(ast.unparse(parts[0]).strip("'*")):
+        return True
+    verbs = ENGINE_VERBS.split()
+    return any(text in verbs and ENGINE.fullmatch(ast.unparse(before).strip("'*")) for before, text in zip(parts, texts[1:]))
+
+
+def imports_dockers_sdk(node: ast.AST) -> bool:
+    """Is this an import from the package `docker`?"""
+    if isinstance(node, ast.Import):
+        return any(alias.name.partition(".")[0] == "docker" for alias in node.names)
+    return isinstance(node, ast.ImportFrom) and not node.level and (node.module or "").partition(".")[0] == "docker"
+
+
+def test_only_its_client_calls_the_container_engine() -> None:
+    """A message may still advise a command of `docker`."""
+    assert {name for name in find_files(is_engine_line) if not name.startswith("machine/engine/")} == set()
+    assert find_files(imports_dockers_sdk) == {"machine/engine/sdk.py"}
+
+
+def test_no_check_no_start_and_no_node_process_loads_dockers_sdk() -> None:
+    """Its import would slow down each failover, and stay in the memory of each node."""
+    users = find_files(imports_any("Docker", "open_engine_for_command"))
+    assert {name for name in users if not name.startswith("project/")} == {"agents/engines.py", "admin/operations/images.py"}
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        '["docker", "ps"]',
+        "[DOCKER, verb, *names]",
+        '(config.engine, "run", "--rm")',
+        '[*engine, "stop", name]',
+        'store.attempt(DOCKER, "rmi", name)',
+        '["sh", "-c", f"docker images {name} | wc -l"]',
+    ],
+)
+def test_a_command_line_of_an_engine_is_noticed(line: str) -> None:
+    """In each form that somebody has written."""
+    assert any(map(is_engine_line, ast.walk(ast.parse(line))))

@@ -14,15 +14,14 @@ from typing import Any, Dict, Optional, Set, Tuple
 
 from osvc_ha.admin.doctor.parsing import longest_timeout
 from osvc_ha.admin.operations.asking import ask_services
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.monitors import at, reports_in
 from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.agents.sources.cluster import Source
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.surroundings import read_snapshot_file
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.freezes import Reports
-from osvc_ha.cluster.images import parse_image
 from osvc_ha.cluster.reasons import DOWN, state_of
 from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.cluster.types import Cluster, full_path
@@ -138,10 +137,15 @@ def find_lacking_here(needs: Names, host: Host) -> Iterator[str]:
         if "{" in need:
             # Only the agent can evaluate that reference.
             continue
-        found = os.path.exists(rest) if first == "file" else inspect(first, kind, name, host)
-        if not found:
+        if first == "file":
+            if not os.path.exists(rest):
+                yield need
+        elif kind == "network":
+            if open_engine(first, host).find_network(name) is None:
+                yield need
+        elif (image := open_engine(first, host).find_image(name)) is None:
             yield need
-        elif isinstance(found, dict) and kind == "image" and not parse_image(found).is_from_registry:
+        elif not image.is_from_registry:
             yield f"origin {need}"
 
 
@@ -154,6 +158,7 @@ def measure_memory(cluster: Cluster, host: Host) -> Dict[str, int]:
         if service.topology != "flex" and cluster.is_placed(path):
             engines = {name: service.config[rid].get("type", "docker") for rid, name in lasting_containers(service).items()}
             named = ((engine, name) for name, engine in engines.items() if engine in ("docker", "podman"))
-            pids = (inspect(engine, "container", name, host).get("State", {}).get("Pid") for engine, name in named)
+            containers = (open_engine(engine, host).find_container(name) for engine, name in named)
+            pids = (container.pid for container in containers if container)
             found[path] = math.ceil(sum(map(measure_tree, filter(None, pids))) / 2**20)
     return found

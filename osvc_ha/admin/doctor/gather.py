@@ -38,6 +38,7 @@ from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.host import Host
 from osvc_ha.machine import port_holders, ports
+from osvc_ha.machine.engine.programs import does_podman_print_lists
 from osvc_ha.machine.extras import command
 from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
@@ -74,7 +75,7 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         to_add={name: command(name) for name in absent},
         now=host.now(),
         own_name=node.own_name(host, ""),
-        lists=node.lists(host),
+        lists=does_podman_print_lists(host),
         # A copy has the date of the node that has changed it, whose clock may be a little ahead.
         postdated=dated_after(host.now() + GREAT),
     )

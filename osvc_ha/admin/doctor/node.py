@@ -28,7 +28,6 @@ from osvc_ha.planner.values import truth
 HOSTS = Path("/etc/hosts")
 UDP = (Path("/proc/net/udp"), Path("/proc/net/udp6"))
 # A name that no container has. Only the form of Podman's answer matters.
-NOBODY = "osvc-ha-doctor-asks"
 
 
 def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
@@ -104,15 +103,6 @@ def _first_address(host: Host) -> str:
     except ApplyError:
         return ""
     return words[0] if words else ""
-
-
-def lists(host: Host) -> bool:
-    """Does Podman print a list where Docker prints an object? Versions before 4.4 do. No container is created to find out."""
-    try:
-        done = host.run(["podman", "container", "inspect", "--format", "{{json .}}", NOBODY])
-    except ApplyError:
-        return False
-    return done.out.strip() == "[]"
 
 
 def datagrams(host: Host) -> FrozenSet[int]:

@@ -18,7 +18,6 @@ from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, 
 from .image_copies import Wanted, supply_image
 
 REGISTRY_SECONDS = 20.0
-SECONDS = 3600.0
 
 
 def open_images(engine: str, orders: Orders, node: str = "") -> ImageStore:

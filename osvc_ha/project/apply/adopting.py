@@ -17,7 +17,6 @@ from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from osvc_ha.admin.operations.filling import Mark
 from osvc_ha.agents.orders import Orders
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.labels import list_listeners
@@ -26,6 +25,8 @@ from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.stores import KINDS, store_listeners, store_of
 from osvc_ha.machine import node_files
 from osvc_ha.machine.connect import reach
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.untrusted import walk_entries
@@ -37,13 +38,13 @@ from osvc_ha.plugins.logins import find_silence
 from osvc_ha.project.translate.own_image import AdoptedStore, merge_run_args
 
 from . import reading
-from .deploying import DOCKER, Deployment
+from .deploying import Deployment
 
 
 class StoreAdoption:
     """Moves the data of one store. server: what the engine knows of its old container, which runs."""
 
-    def __init__(self, path: str, store: AdoptedStore, server: Any, orders: Orders) -> None:
+    def __init__(self, path: str, store: AdoptedStore, server: ContainerDetails, orders: Orders) -> None:
         self.path = path
         self.server = server
         self._orders = orders
@@ -54,8 +55,9 @@ class StoreAdoption:
         self._mark = Mark(path, "store", orders.host)
         self._begun = 0.0
         note(store.password)
-        words = (server["Path"], *server["Args"], *(server["Config"]["Env"] or ()))
-        inside = (DOCKER, "exec", "-i", server["Id"])
+        words = (*server.command, *server.variables)
+        self._docker = Docker(orders.host, LONGEST)
+        inside = self._docker.spell_exec(server.id)
         at = _locate_server(server, store)
         self._old = OldServer(inside, store.user, store.password, list(_list_networks(server)), at, words)
         other = f"Or add `--keep {self._name}`, which keeps the container"
@@ -117,7 +119,7 @@ class StoreAdoption:
         """Return where the data has to go, if it ever returns to Compose."""
         found = {DATA: os.path.normpath(self._survey.data), PARTS: " ".join(self._survey.parts)}
         with suppress(OSError):
-            facts = os.lstat(f"/proc/{self.server['State']['Pid']}/root{found[DATA]}")
+            facts = os.lstat(f"/proc/{self.server.pid}/root{found[DATA]}")
             found[OWNER] = f"{facts.st_uid}:{facts.st_gid}"
         return found
 
@@ -148,13 +150,13 @@ class StoreAdoption:
         if self._source:
             copy_changes(self._source, str(place.parent), place.name, orders.local, orders, self._begun, f"--chown={owner}")
         for part in self._survey.parts:
-            orders.run([DOCKER, "cp", f"{self.server['Id']}:{self._survey.data}/{part}", str(place)], seconds=LONGEST)
+            self._docker.copy_from_container(self.server.id, f"{self._survey.data}/{part}", place)
         self._refuse_running()
         self._adoption.finish(self._config, orders.read(), self._survey, orders.host)
 
     def _refuse_running(self) -> None:
-        state = self._orders.run([DOCKER, "container", "inspect", "--format={{.State.Running}} {{.State.StartedAt}}", self.server["Id"]])
-        if state.split() != ["false", self.server["State"]["StartedAt"]]:
+        now = Docker(self._orders.host, self._orders.seconds).read_container(self.server.id)
+        if now.is_running or now.started_at != self.server.started_at:
             raise UnsafePlan(f"{self._name} was started again during the import; keep it from that, and repeat this command")
 
 
@@ -163,9 +165,9 @@ def plan_adoption(deployment: Deployment, path: str) -> StoreAdoption:
     store = deployment.stores[path]
     name = store.container.name
     server = deployment.server_of(store.container)
-    if owner := server.get("Config", {}).get("Labels", {}).get("com.opensvc.path"):
+    if server and (owner := server.labels.get("com.opensvc.path")):
         raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
-    if not server or not server["State"]["Running"]:
+    if not server or not server.is_running:
         raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
     return StoreAdoption(path, store, server, deployment.orders)
 
@@ -175,20 +177,19 @@ def escape_controls(text: str) -> str:
     return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
 
 
-def _list_networks(server: Any) -> Iterator[str]:
-    for network in server["NetworkSettings"]["Networks"].values():
-        if network["IPAddress"]:
-            yield str(ip_interface(f"{network['IPAddress']}/{network['IPPrefixLen']}").network)
+def _list_networks(server: ContainerDetails) -> Iterator[str]:
+    for address in server.addresses.values():
+        yield str(ip_interface(str(address)).network)
 
 
-def _locate_server(server: Any, store: AdoptedStore) -> Tuple[str, int]:
-    return next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"], KINDS[store.kind].clients.port
+def _locate_server(server: ContainerDetails, store: AdoptedStore) -> Tuple[str, int]:
+    return server.address.ip if server.address else "", KINDS[store.kind].clients.port
 
 
-def _locate_data(server: Any, inside: str) -> str:
+def _locate_data(server: ContainerDetails, inside: str) -> str:
     """Return where this node has a directory of a container. ConfigError unless one mount has all of it."""
     data = PurePath(os.path.normpath(inside))
-    mounts = {PurePath(mount["Destination"]): mount["Source"] for mount in server["Mounts"]}
+    mounts = {PurePath(mount.target): mount.source or "" for mount in server.mounts}
     holder = next((folder for folder in (data, *data.parents) if mounts.get(folder)), None)
     if holder is None:
         raise ConfigError(f"its data in {data} is in no volume; mount one there")
@@ -226,8 +227,8 @@ def _close_ports(store: AdoptedStore) -> Dict[str, str]:
 def _choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str:
     """A store keeps its id for as long as the image is the same, so a build without a change restarts no member."""
     orders = deployment.orders
-    server = deployment.server_of(store.container) if path in deployment.stores else {}
-    image = images.read_image_id(DOCKER, server.get("Image") or store.container.image, orders)
+    server = deployment.server_of(store.container) if path in deployment.stores else None
+    image = images.read_image_id(DOCKER, server.image_id if server else store.container.image, orders)
     if not image:
         name = store.container.name
         raise ConfigError(f"services.{name}: a build has deleted the image that its container runs; run `docker compose up -d {name}`")
@@ -253,11 +254,11 @@ def initialise_server(store: AdoptedStore, files: Sequence[Path], deployment: De
     name = store.container.name
     orders.say(f"starting {name} under Compose, so that it makes or opens its data")
     reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
-    started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
+    started = Deployment(deployment.result, orders).server_of(store.container)
 
     def listens() -> bool:
-        server = inspect(DOCKER, "container", started, orders.host)
-        if not server or not server["State"]["Running"] or server["RestartCount"]:
+        server = Docker(orders.host).find_container(started.id) if started else None
+        if not server or not server.is_running or server.restart_count:
             raise ApplyError(f"{name} has ended while it made its data; see `docker compose logs {name}`, and delete that data")
         with suppress(OSError), reach(*_locate_server(server, store), 1.0):
             return True

@@ -7,13 +7,12 @@ published port back.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from typing import Any, Dict, List, Set
+from typing import Dict, List, Optional, Set
 
 from osvc_ha.admin.operations.asking import Answer, ask_all
 from osvc_ha.admin.operations.filling import Mark, mark_begun
@@ -29,6 +28,8 @@ from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.spreading import ALL_NODES
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails, RestartPolicy
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.planner.errors import NotConverged
 from osvc_ha.planner.reconcile import reconcile
@@ -37,12 +38,13 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.adoption import load_adoption
 from osvc_ha.project.apply.updating import can_swap, put_back, replace_version, sort_by_dependencies
 from osvc_ha.project.apply.versions import Version, keep_versions, restore_inputs
+from osvc_ha.project.containers import find_container_on
 from osvc_ha.project.translate.host_names import choose_host_names
 from osvc_ha.project.translate.proxy import CONTAINER
 from osvc_ha.project.translate.resource import mounts_any
 
 from . import adopting, carrying, handover, networking
-from .deploying import DOCKER, MOVED, Deployment, name_of
+from .deploying import MOVED, Deployment
 
 LISTENS = "osvc.l4.enable"
 EVERY = 0.5
@@ -59,7 +61,7 @@ class Cutover:
         self._proxy = deployment.result.proxy
         self._services = {service.group.path: service for service in deployment.result.services}
         self._network = deployment.result.network
-        self._host_names = choose_host_names(deployment.result, deployment.earlier.values(), deployment.old)
+        self._host_names = choose_host_names(deployment.result, deployment.earlier.values(), deployment.list_host_names())
         self._changed = {path: add_host_names(config, self._host_names) for path, config in deployment.find_changed_configs().items()}
         self._versions = versions
         # The services of which only the containers are replaced, in the order of their dependencies.
@@ -267,24 +269,21 @@ class Cutover:
             alone = not elsewhere and held == self._services.keys()
             orders.act(path, "provision_leader", "", *(["--rid", CONTAINER] if alone else []))
 
-    def _stop_containers(self, containers: Sequence[Any]) -> None:
+    def _stop_containers(self, containers: Sequence[ContainerDetails]) -> None:
         """Their restart policy stays for now, so they come back at a boot that interrupts the copy."""
         for old in reversed(containers):
             self._undoing.note(partial(_start_container, old))
         if containers:
-            self._orders.say(f"stopping {', '.join(map(name_of, containers))}")
-            self._orders.finish([DOCKER, "stop", *(old["Id"] for old in containers)])
+            self._orders.say(f"stopping {', '.join(old.name for old in containers)}")
+            self._orders.host.sleep(0)
+            _open_docker(self._orders.patiently()).stop_containers(*(old.id for old in containers))
 
     def _retire_old_containers(self) -> None:
         """With `restart: always` the engine starts even a stopped container at the next boot."""
-        policies: Dict[str, List[str]] = {}
         for old in self._deployment.list_replaced():
-            name, count = (old["HostConfig"]["RestartPolicy"][key] for key in ("Name", "MaximumRetryCount"))
-            if name not in ("", "no"):
-                policies.setdefault(name + (f":{count}" if count else ""), []).append(old["Id"])
-        for policy, ids in policies.items():
-            self._undoing.note(partial(Orders.run, argv=[DOCKER, "update", f"--restart={policy}", *ids]))
-            self._orders.finish([DOCKER, "update", "--restart=no", *ids])
+            if old.restart_policy != RestartPolicy():
+                self._undoing.note(partial(_restore_restart_policy, old))
+                _open_docker(self._orders).set_restart_policy(old.id, RestartPolicy())
 
     def _start_services(self) -> None:
         deployment = self._deployment
@@ -366,10 +365,10 @@ class Cutover:
     def _find_unwell(self, path: str, node: str) -> Iterator[str]:
         for container in self._services[path].group.containers:
             name = f"{self._deployment.result.choices.namespace}.{container.name}"
-            if wanted := next((_describe(old["State"]) for old in self._deployment.old.get(container.name, ())), ""):
-                text = self._orders.attempt([DOCKER, "container", "inspect", "--format={{json .State}}", name], node).out
-                found = _describe(state := json.loads(text.strip() or "{}"))
-                done = container.may_end and (state.get("Status"), state.get("ExitCode")) == ("exited", 0)
+            if wanted := next((_describe(old) for old in self._deployment.old.get(container.name, ())), ""):
+                new = find_container_on(node, DOCKER, name, self._orders)
+                found = _describe(new)
+                done = container.may_end and new is not None and new.has_succeeded
                 if wanted in ("healthy", "running") and found not in ("healthy", wanted) and not done:
                     yield f"{name} is {found}"
 
@@ -393,10 +392,18 @@ def _choose_node(cluster: Cluster, path: str) -> str:
     return next(iter(service.placed() or service.scope[: int(is_ordered)]), cluster.local)
 
 
-def _describe(state: Any) -> str:
-    return str((state.get("Health") or state).get("Status", "running") if state.get("Running") else ENDED)
+def _describe(container: Optional[ContainerDetails]) -> str:
+    return (container.health or container.status) if container and container.is_running else ENDED
 
 
-def _start_container(old: Any, orders: Orders) -> None:
-    orders.say(f"starting {name_of(old)} again")
-    orders.run([DOCKER, "start", old["Id"]])
+def _open_docker(orders: Orders) -> Docker:
+    return Docker(orders.host, orders.seconds)
+
+
+def _start_container(old: ContainerDetails, orders: Orders) -> None:
+    orders.say(f"starting {old.name} again")
+    _open_docker(orders).start_containers(old.id)
+
+
+def _restore_restart_policy(old: ContainerDetails, orders: Orders) -> None:
+    _open_docker(orders).set_restart_policy(old.id, old.restart_policy)

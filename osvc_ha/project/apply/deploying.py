@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterator, Sequence
-from typing import Any, Dict, List
+from typing import Dict, List, Optional
 
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.filling import Filling, Mark
 from osvc_ha.agents.orders import AT_ONCE, Orders
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.images import find_image
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import DIGEST, FOLDERS
 from osvc_ha.cluster.types import Sections
 from osvc_ha.machine import node_files
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.apply.versions import Version, read_version
@@ -23,7 +23,6 @@ from osvc_ha.project.translate.containers import SYSTEM, Container
 from osvc_ha.project.translate.project import digest
 from osvc_ha.project.translate.services import Import, Service, deployed
 
-DOCKER = "docker"
 MOVED = "moved"
 
 
@@ -38,6 +37,7 @@ class Deployment:
         self.result = result
         self.orders = orders
         self._host = orders.host
+        self._docker = Docker(orders.host, orders.seconds)
         self.earlier = deployed(result.project, result.choices, orders.read())
         self.old = self._old_containers()
         self.folders = {service.group.path: found for service in result.services if (found := dict(self._new_folders(service)))}
@@ -50,20 +50,21 @@ class Deployment:
         if (self.folders or unbound or not self.earlier) and orders.local != result.choices.home:
             raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
 
-    def _old_containers(self) -> Dict[str, List[Any]]:
-        found: Dict[str, List[Any]] = {}
-        for container in self._find_containers(f"com.docker.compose.project={self.result.project.name}", "com.docker.compose.oneoff=False"):
-            found.setdefault(container["Config"]["Labels"]["com.docker.compose.service"], []).append(container)
+    def _old_containers(self) -> Dict[str, List[ContainerDetails]]:
+        found: Dict[str, List[ContainerDetails]] = {}
+        labels = f"com.docker.compose.project={self.result.project.name}", "com.docker.compose.oneoff=False"
+        for container in self._docker.list_containers(*labels):
+            found.setdefault(container.labels["com.docker.compose.service"], []).append(container)
         return found
 
-    def _find_containers(self, *labels: str) -> List[Any]:
-        ids = self.orders.run([DOCKER, "ps", "-aq", *(f"--filter=label={label}" for label in labels)]).split()
-        return list(json.loads(self.orders.run([DOCKER, "container", "inspect", *ids]))) if ids else []
+    def list_host_names(self) -> Dict[str, str]:
+        """Map each service of Compose to the host name of its first container."""
+        return {service: min(several, key=lambda old: old.name).host_name for service, several in self.old.items()}
 
-    def server_of(self, container: Container) -> Any:
+    def server_of(self, container: Container) -> Optional[ContainerDetails]:
         """Return what the engine knows of a store's old container. An earlier import may have kept it."""
-        ours = inspect(DOCKER, "container", f"{self.result.choices.namespace}.{container.name}", self._host)
-        return ours or next(iter(self.old.get(container.name, ())), {})
+        ours = self._docker.find_container(f"{self.result.choices.namespace}.{container.name}")
+        return ours or next(iter(self.old.get(container.name, ())), None)
 
     def _has_moved(self, path: str, part: str) -> bool:
         """The mark of an interrupted move is void once Compose runs again."""
@@ -72,9 +73,8 @@ class Deployment:
     def find_original(self, source: str) -> str:
         """Return where this node has a folder or a volume; "" if it has none."""
         if not source.startswith("/"):
-            listed = self.orders.run([DOCKER, "volume", "ls", "--format={{.Name}} {{.Mountpoint}}"])
             volume, slash, inside = source.partition("/")
-            root = dict(line.partition(" ")[::2] for line in listed.splitlines()).get(volume, "")
+            root = self._docker.list_volumes().get(volume, "")
             source = root and root + slash + inside
         return source if os.path.exists(source) else ""
 
@@ -89,22 +89,22 @@ class Deployment:
             if name not in known and not self._has_moved(group.path, f"folder.{name}"):
                 yield name, self.find_original(source)
 
-    def running(self, stores: bool) -> List[Any]:
+    def running(self, stores: bool) -> List[ContainerDetails]:
         """Return the running containers of Compose that the import replaces: those of the stores, or the others."""
         groups = (container for service in self.result.services for container in service.group.containers)
         containers = (store.container for store in self.result.stores.values()) if stores else groups
-        return [old for container in containers for old in self.old.get(container.name, ()) if old["State"]["Running"]]
+        return [old for container in containers for old in self.old.get(container.name, ()) if old.is_running]
 
-    def running_proxy(self) -> List[Any]:
+    def running_proxy(self) -> List[ContainerDetails]:
         """Return the running container of Compose that the service of Traefik replaces."""
-        return [old for old in self.old.get(self.result.choices.proxy, ()) if old["State"]["Running"]]
+        return [old for old in self.old.get(self.result.choices.proxy, ()) if old.is_running]
 
-    def running_earlier(self) -> List[Any]:
+    def running_earlier(self) -> List[ContainerDetails]:
         """Return this node's containers of earlier imports."""
-        found = self._find_containers("com.opensvc.path") if self.earlier else []
-        return [old for old in found if old["State"]["Running"] and old["Config"]["Labels"].get("com.opensvc.path") in self.earlier]
+        found = self._docker.list_containers("com.opensvc.path") if self.earlier else []
+        return [old for old in found if old.is_running and old.labels.get("com.opensvc.path") in self.earlier]
 
-    def list_replaced(self) -> List[Any]:
+    def list_replaced(self) -> List[ContainerDetails]:
         """Return all containers of Compose that the import replaces, also the stopped ones."""
         names = [container.name for service in self.result.services for container in service.group.containers]
         names += (self.result.choices.proxy, *(store.container.name for store in self.result.stores.values()))
@@ -135,9 +135,9 @@ class Deployment:
         if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
             raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
         images.pull_missing_image(DOCKER, image, orders)
-        system = (f"--volume={mount.source}:{mount.target}:ro" for mount in container.mounts if SYSTEM.match(mount.source))
-        shell = [DOCKER, "run", "--rm", "--net=none", *system, "--entrypoint=/bin/sh", image, "-c", ":"]
-        if container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD" and orders.attempt(shell).code == 127:
+        system = [f"--volume={mount.source}:{mount.target}:ro" for mount in container.mounts if SYSTEM.match(mount.source)]
+        needs_shell = container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD"
+        if needs_shell and self._docker.run_isolated(image, system, ["/bin/sh", "-c", ":"]).code == 127:
             raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
         images.copy_image(DOCKER, image, nodes, orders, is_for_store)
 
@@ -179,8 +179,3 @@ class Deployment:
         found = (find_image(DOCKER, container.image, self._host) for container in containers)
         identities = (image.identity if image else "" for image in found)
         return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *identities)), 16)}}
-
-
-def name_of(old: Any) -> str:
-    """Return the name of a container that the engine has described."""
-    return str(old["Name"]).lstrip("/")

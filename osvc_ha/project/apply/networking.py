@@ -11,20 +11,20 @@ from typing import List
 from osvc_ha.admin.operations.undoing import Undoing
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.cluster import Source
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.networks import PORT
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.translate.network import Network, list_tables
 
-from .deploying import DOCKER, Deployment
+from .deploying import Deployment
 
 PACKAGES = {"nft": "nftables", "dnsmasq": "dnsmasq-base", "iptables": "iptables", "haproxy": "haproxy"}
 # A node may still be making its tunnels.
@@ -87,10 +87,10 @@ def try_tunnels(host: Host, path: str) -> List[str]:
 def list_outsiders(deployment: Deployment) -> Iterator[str]:
     """Yield a warning for each network that has containers of other projects."""
     project = deployment.result.project
-    ours = {old["Id"] for several in deployment.old.values() for old in several}
+    ours = {old.id for several in deployment.old.values() for old in several}
     for name in (fields["name"] for fields in project.document.get("networks", {}).values() if "name" in fields):
-        attached = inspect(DOCKER, "network", name, deployment.orders.host).get("Containers")
-        if others := sorted(container["Name"] for identity, container in (attached or {}).items() if identity not in ours):
+        network = Docker(deployment.orders.host).find_network(name)
+        if network and (others := sorted(other for identity, other in network.containers.items() if identity not in ours)):
             remedy = "import both as one project, or use published ports"
             yield f"! the project and {', '.join(others)} will no longer reach each other on the network {name}; {remedy}"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -16,20 +17,14 @@ from osvc_ha.cluster.containers import mounts_in, options_in
 from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.cluster.projects import list_imported
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.peers import answerable
 from osvc_ha.project.backup.staging import STAGING
 from osvc_ha.project.containers import list_containers
 from osvc_ha.project.reaching import PART
 from osvc_ha.project.records import Place, Record
 from osvc_ha.project.translate.containers import TIME, Mount, is_within
-
-from .deploying import DOCKER
-
-# The arguments are the engine, and a path or a volume. It prints the path, or nothing if this node has none.
-LOCATE = """case $1 in
-/*) test ! -e "$1" || printf %s "$1" ;;
-*) names=$("$0" volume ls --quiet) || exit
-   ! printf %s "$names" | grep -qxF -- "$1" || "$0" volume inspect --format={{.Mountpoint}} -- "$1" ;;
-esac"""
 
 
 def list_written(project: str, cluster: Cluster) -> Iterator[Place]:
@@ -75,9 +70,17 @@ def add_node_folders(project: str, record: Record, orders: Orders) -> Record:
         source = "" if is_within(place.source, locate_carried(place.service)) else place.source
         if place.node not in cluster.alive():
             places.append(replace(place, source=source))
-        elif path := orders.run(["sh", "-c", LOCATE, DOCKER, place.source], place.node).rstrip("\n"):
+        elif path := orders.reach(place.node).ask(_locate_source, place.source):
             places.append(replace(place, source=source, current=path))
     return record._replace(places=places)
+
+
+@answerable
+def _locate_source(host: Host, source: str) -> Optional[str]:
+    """Return the path of a folder or a volume; None if this node has none."""
+    if source.startswith("/"):
+        return source if os.path.exists(source) else None
+    return Docker(host).list_volumes().get(source)
 
 
 def match_nodes(saved: Sequence[str], nodes: Sequence[str]) -> Dict[str, Optional[str]]:

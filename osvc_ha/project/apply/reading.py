@@ -6,7 +6,6 @@ import importlib
 import json
 import os
 import re
-import shutil
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -21,8 +20,9 @@ import yaml
 from osvc_ha.cluster.databases import Database
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
+from osvc_ha.machine.engine.programs import find_compose
 from osvc_ha.machine.untrusted import walk_entries
-from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.translate.containers import MACHINE, SYSTEM, TIME, Mount
 from osvc_ha.project.translate.project import Project
 
@@ -115,11 +115,8 @@ def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: H
 
 
 def _program(host: Host) -> List[str]:
-    with suppress(ApplyError):
-        if not host.run(["docker", "compose", "version"], SECONDS).code:
-            return ["docker", "compose"]
-    if found := shutil.which("docker-compose", path=f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"):
-        return [found]
+    if found := find_compose(host):
+        return found
     raise ConfigError("Docker Compose 2 is not installed; install it, or name a .json file from `docker compose config --format json`")
 
 

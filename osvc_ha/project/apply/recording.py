@@ -14,6 +14,7 @@ from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.stores import KINDS
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.records import Image, Place, Record, find_record, store_records
 from osvc_ha.project.translate.containers import TIME, Container, is_within
@@ -23,7 +24,7 @@ from osvc_ha.project.translate.project import File
 from osvc_ha.project.translate.proxy import FILES
 
 from . import literals
-from .deploying import DOCKER, Deployment
+from .deploying import Deployment
 from .mounted import read_small_file
 from .output import SETTINGS
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-import shlex
+import shutil
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Dict, List, NamedTuple, Set, Tuple
 
@@ -24,12 +25,15 @@ from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine import kept_logs, node_files
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
 from osvc_ha.planner.records import Format
 from osvc_ha.project.backup.points import name_point
-from osvc_ha.project.containers import DOCKER, find_store_system, list_containers
+from osvc_ha.project.containers import find_store_system, list_containers
 from osvc_ha.project.records import OF_DEPLOYS, locate_object, name_key, read_document, store_values
 
 from .versions import forget_earlier, name_kept_images
@@ -209,14 +213,8 @@ def _purge(orders: Orders, path: str) -> None:
 def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: str) -> None:
     moves = {path: f"{aside}/{'.'.join(path.split('/')[-2:])}" for one in traces.values() for path in one.data}
     orders.reach(node).ask(node_files.remove_trees, [str(MARKS / short_name(path)) for path in traces])
-    lines: List[str] = []
-    for path, names in ((path, one.containers) for path, one in traces.items() if one.containers):
-        lines += (
-            f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}',
-            f"docker images --format={{{{.Repository}}}}:{{{{.Tag}}}} {name_kept_images(path)} | xargs -r docker rmi",
-        )
-    orders.attempt(["sh", "-c", "\n".join(lines)], node)
-    remove_volumes([path for path, one in traces.items() if one.containers], orders, node)
+    if containers := {path: one.containers for path, one in traces.items() if one.containers}:
+        orders.reach(node).ask(_clean_docker, containers)
     orders.reach(node, LONGEST).ask(set_aside, moves)
 
 
@@ -233,14 +231,32 @@ def set_aside(host: Host, moves: Mapping[str, str]) -> None:
             node_files.run_program(["mv", "--no-target-directory", "--", old, new], host)
 
 
-def remove_volumes(paths: Sequence[str], orders: Orders, node: str) -> None:
-    """Remove the volumes of these services from a node. They only lead into the replicated folders."""
-    if not paths:
-        return
+@answerable
+def _clean_docker(host: Host, containers: Mapping[str, Sequence[str]]) -> None:
+    """Remove what Docker keeps of services, as far as it will. containers: a service's path -> their names."""
+    docker = Docker(host)
+    repositories = tuple(f"{name_kept_images(path)}:" for path in containers)
+    with suppress(EngineError):
+        if root := docker.read_setup().root:
+            for name in chain.from_iterable(containers.values()):
+                shutil.rmtree(Path(root, kept_logs.FOLDER, name), ignore_errors=True)
+        for name in docker.list_image_names():
+            if name.startswith(repositories):
+                with suppress(EngineError):
+                    docker.remove_image(name)
+    remove_volumes(host, list(containers))
+
+
+@answerable
+def remove_volumes(host: Host, paths: Sequence[str]) -> None:
+    """Remove the volumes of these services, as far as Docker will. They only lead into the replicated folders."""
+    docker = Docker(host)
     prefixes = tuple(f"osvc-ha.{short_name(path)}." for path in paths)
-    names = orders.attempt([DOCKER, "volume", "ls", "--quiet"], node).out.split()
-    if own := [name for name in names if name.startswith(prefixes)]:
-        orders.attempt([DOCKER, "volume", "rm", *own], node)
+    with suppress(EngineError):
+        for name in docker.list_volumes():
+            if name.startswith(prefixes):
+                with suppress(EngineError):
+                    docker.remove_volume(name)
 
 
 def delete_data(paths: Sequence[str], orders: Orders) -> None:

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path, PurePath
-from typing import Any, List
+from typing import List
 
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.agents.orders import Orders
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.records import Place, Record
 from osvc_ha.project.translate.containers import is_within
 
 from . import reading
-from .deploying import DOCKER
 
 ANONYMOUS = re.compile(r"[0-9a-f]{64}\Z")
 BITNAMI_VOLUME = re.compile(r"/bitnami/(?:postgresql|mongodb)/?\Z")
@@ -40,8 +40,7 @@ class Placing:
         self._orders.run(["sync"], seconds=LONGEST)
 
     def _make_volume(self, name: str) -> str:
-        self._orders.run([DOCKER, "volume", "create", name])
-        return self._orders.run([DOCKER, "volume", "inspect", "--format={{.Mountpoint}}", name]).strip()
+        return Docker(self._host, self._orders.seconds).create_volume(name)
 
     def _set_aside(self, path: str) -> None:
         if os.path.isdir(path) and not os.path.islink(path) and not os.listdir(path):
@@ -106,23 +105,28 @@ class Returning(Placing):
                 self._place_store(place, path, container)
                 mark_initialised(container)
             else:
-                mount = next(mount for mount in container["Mounts"] if PurePath(mount["Destination"]) == PurePath(place.target))
-                self._move_in(path, self._make_volume(place.source) if for_import and ANONYMOUS.match(mount["Name"]) else mount["Source"])
+                self._move_in(path, self._choose_target(place, container, for_import))
         self._orders.run(["sync"], seconds=LONGEST)
 
-    def _inspect(self, name: str) -> Any:
+    def _choose_target(self, place: Place, container: ContainerDetails, for_import: bool) -> str:
+        for mount in container.mounts:
+            if mount.source and PurePath(mount.target) == PurePath(place.target):
+                return self._make_volume(place.source) if for_import and ANONYMOUS.match(mount.volume or "") else mount.source
+        raise ApplyError(f"{container.name} has no volume at {place.target}; check the Compose files in {self._record.directory}")
+
+    def _inspect(self, name: str) -> ContainerDetails:
         if not (ids := self.run_compose("ps", "--all", "--quiet", name).split()):
             raise ApplyError(f"Compose has made no container for {name}; check the Compose files in {self._record.directory}")
-        return json.loads(self._orders.run([DOCKER, "container", "inspect", ids[0]]))[0]
+        return Docker(self._host, self._orders.seconds).read_container(ids[0])
 
-    def _place_store(self, place: Place, folder: Path, container: Any) -> None:
-        mounts = (mount for mount in container["Mounts"] if is_within(place.target, mount["Destination"].rstrip("/")) and mount["Source"])
-        mount = max(mounts, key=lambda mount: len(mount["Destination"]), default=None)
-        target = Path(mount["Source"], os.path.relpath(place.target, mount["Destination"])) if mount else None
+    def _place_store(self, place: Place, folder: Path, container: ContainerDetails) -> None:
+        sources = {mount.target: mount.source for mount in container.mounts if mount.source}
+        holder = max((inside for inside in sources if is_within(place.target, inside.rstrip("/"))), key=len, default=None)
+        target = Path(sources[holder], os.path.relpath(place.target, holder)) if holder else None
         if owner := place.owner or (target and target.exists() and f"{target.stat().st_uid}:{target.stat().st_gid}"):
             self._orders.run(["chown", "-hR", owner, str(folder)], seconds=LONGEST)
         if target is None:
-            self._orders.run([DOCKER, "cp", "--archive", f"{folder}/.", f"{container['Id']}:{place.target}"], seconds=LONGEST)
+            Docker(self._host, LONGEST).copy_into_container(folder, container.id, place.target)
         elif place.parts and target.is_dir():
             # Its other entries may be the server's settings.
             for name in os.listdir(folder):
@@ -131,12 +135,12 @@ class Returning(Placing):
             self._move_in(folder, str(target))
 
 
-def mark_initialised(container: Any) -> None:
+def mark_initialised(container: ContainerDetails) -> None:
     """Keep Bitnami's image from running its init scripts on data that has come back. It notes their run beside the data."""
-    for mount in container["Mounts"]:
-        if mount["Source"] and BITNAMI_VOLUME.match(mount["Destination"]):
+    for mount in container.mounts:
+        if mount.source and BITNAMI_VOLUME.match(mount.target):
             with suppress(FileExistsError):
-                Path(mount["Source"], ".user_scripts_initialized").touch(exist_ok=False)
+                Path(mount.source, ".user_scripts_initialized").touch(exist_ok=False)
 
 
 def _read_bytes(path: str) -> bytes:

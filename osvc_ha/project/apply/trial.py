@@ -19,7 +19,7 @@ from osvc_ha.project.translate.proxy import API_PORT
 
 from . import carrying, networking
 from .adopting import plan_adoption
-from .deploying import Deployment, name_of
+from .deploying import Deployment
 from .proxy_trial import find_refusing_engines
 
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
@@ -47,7 +47,7 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     if (proxy := deployment.result.proxy) and deployment.running_proxy():
         lines.append(f"{proxy.path} would take over the ports {', '.join(map(str, sorted(proxy.ports.values())))}")
     if stopped := [*deployment.running(False), *deployment.running_proxy(), *deployment.running(True)]:
-        lines.append(f"these containers would be stopped: {', '.join(map(name_of, stopped))}")
+        lines.append(f"these containers would be stopped: {', '.join(old.name for old in stopped)}")
     return lines, obstacles
 
 
@@ -55,11 +55,11 @@ def _find_anonymous_data(deployment: Deployment) -> Iterator[str]:
     """An image may ask for a volume that the Compose file does not name. Compose keeps such a volume, and the agents do not."""
     for container in (container for service in deployment.result.services for container in service.group.containers):
         named = {entry["target"] for entry in container.fields.get("volumes", ()) if entry.get("source") or entry["type"] == "tmpfs"}
-        for old in (old for old in deployment.old.get(container.name, ()) if old["State"]["Running"]):
-            for mount in (mount for mount in old["Mounts"] if re.fullmatch("[0-9a-f]{64}", mount.get("Name", ""))):
-                if mount["Destination"] not in named and deployment.orders.host.names(Path(mount["Source"])):
-                    remedy = f"mount the external volume {mount['Name']} there, or a new one if that data is not needed"
-                    yield f"{container.name} has data in {mount['Destination']}, which would not move; {remedy}"
+        for old in (old for old in deployment.old.get(container.name, ()) if old.is_running):
+            for mount in (mount for mount in old.mounts if re.fullmatch("[0-9a-f]{64}", mount.volume or "")):
+                if mount.target not in named and mount.source and deployment.orders.host.names(Path(mount.source)):
+                    remedy = f"mount the external volume {mount.volume} there, or a new one if that data is not needed"
+                    yield f"{container.name} has data in {mount.target}, which would not move; {remedy}"
 
 
 def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
@@ -100,7 +100,7 @@ def _list_released(deployment: Deployment) -> Set[int]:
     proxy = deployment.result.proxy
     found = set[int]()
     for old in (*deployment.running(False), *deployment.running_proxy(), *deployment.running_earlier()):
-        found.update(int(bound["HostPort"]) for several in (old["NetworkSettings"]["Ports"] or {}).values() for bound in several or ())
-    if proxy and any(old["HostConfig"]["NetworkMode"] == "host" for old in deployment.running_proxy()):
+        found.update(port.outer for port in old.open_ports)
+    if proxy and any(old.network_mode == "host" for old in deployment.running_proxy()):
         found.update(proxy.ports.values())
     return found

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Dict, List, NamedTuple, Optional
 
@@ -13,15 +13,17 @@ from osvc_ha.admin.operations.image_copies import Wanted, supply_image
 from osvc_ha.admin.operations.undoing import Undoing
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
-from osvc_ha.agents.sources.containers import command_of
 from osvc_ha.cluster.images import strip_algorithm
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Object, Sections, filled
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.values import DOCKER, PODMAN
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.records import Format
-from osvc_ha.project.containers import DOCKER, list_containers, list_nodes
+from osvc_ha.project.containers import find_container_on, list_containers, list_nodes
 from osvc_ha.project.records import OF_DEPLOYS, find_stored, store_values
 
 MIGRATIONS = "a database's migration is not undone by a return to the older version"
@@ -52,12 +54,11 @@ def read_version(service: Object, keys: Mapping[str, Collection[str]], now: floa
     containers: Dict[str, List[str]] = {}
     for node in list_nodes(service, orders.read()):
         for container in list_containers(service):
-            argv = [*command_of(container.engine, orders.host), "container", "inspect", "--format={{.Id}} {{.Image}} {{.State.Running}}"]
-            if len(words := orders.attempt([*argv, container.name], node).out.split()) == 3:
-                ids[filled(service.config[container.rid]["image"], service)] = words[1]
+            if found := find_container_on(node, container.engine, container.name, orders):
+                ids[filled(service.config[container.rid]["image"], service)] = found.image_id
                 running = containers.setdefault(node, [])
-                if words[2] == "true":
-                    running.append(words[0])
+                if found.is_running:
+                    running.append(found.id)
     frozen = [node for node, instance in service.instances.items() if instance.frozen]
     return Version(service.path, {name: dict(keys) for name, keys in service.config.items()}, objects, ids, containers, now, frozen)
 
@@ -68,7 +69,7 @@ def _name_key(path: str) -> str:
 
 def find_engine(config: Sections) -> str:
     """Return what runs a service's containers."""
-    return "podman" if any(keys.get("type") == "podman" for keys in config.values()) else DOCKER
+    return PODMAN if any(keys.get("type") == PODMAN for keys in config.values()) else DOCKER
 
 
 def name_kept_images(path: str) -> str:
@@ -106,12 +107,12 @@ def _keep_images(engine: str, names: Mapping[str, str], orders: Orders) -> None:
 
     def keep(node: str) -> None:
         own_ids = {image.identity: image.id for image in listed[node]}
-        tags = []
         for name, image_id in names.items():
             if own_id := own_ids.get(identities.get(strip_algorithm(image_id), "")):
                 stores[node].note_ids({image_id, own_id})
-                tags.append(shlex.join((engine, "tag", own_id, name)))
-        orders.attempt(["sh", "-c", "; ".join(tags)], node)
+                # A build may have deleted it meanwhile.
+                with suppress(EngineError):
+                    stores[node].name_image(own_id, name)
 
     of_each(keep, stores)
 
@@ -145,7 +146,7 @@ def restore_inputs(version: Version, orders: Orders) -> None:
 def _name_image(wanted: Wanted, orders: Orders, node: str) -> None:
     try:
         supply_image(wanted, images.open_images(wanted.source.engine, orders, node), orders.say)
-    except ApplyError:
+    except (ApplyError, Unreached):
         # A node that was lost meanwhile must not keep the others from returning.
         if node in orders.read().alive():
             raise

@@ -14,16 +14,17 @@ from pathlib import Path
 from typing import Any, Dict, List, Protocol
 
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
-from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.host import Host
 from osvc_ha.machine import freezer, scratch
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.saving import Facts, load_saving
-from osvc_ha.project.containers import DOCKER, list_containers
+from osvc_ha.project.containers import list_containers
 from osvc_ha.project.records import Place
 
 from .folder_layers import copy_file, save_folder
@@ -194,10 +195,8 @@ class Work:
         names = {f"{project}.{place.container}" for place in places if place.is_written and not place.system}
         own = (list_containers(service) for path, service in cluster.objects.items() if path.startswith(f"{project}/"))
         together = (several for several in own if names & {container.name for container in several})
-        pids = (
-            inspect(one.engine, "container", one.name, self._host).get("State", {}).get("Pid") for several in together for one in several
-        )
-        return {freezer.locate_own_cgroup(pid, top, self._host) for pid in pids if pid}
+        found = (open_engine(one.engine, self._host).find_container(one.name) for several in together for one in several)
+        return {freezer.locate_own_cgroup(container.pid, top, self._host) for container in found if container and container.pid}
 
     def _read_store_config(self, place: Place) -> Any:
         return read_config(load_system(place.system), self._orders.read().object(place.service))
@@ -224,5 +223,5 @@ class Work:
     def _save_image(self, identity: str) -> None:
         with scratch.folder(self._host, self._scratch) as folder:
             own = translate_reference(DOCKER, identity, self._host)
-            self._orders.run([DOCKER, "save", f"--output={folder}/image.tar", own], seconds=LONGEST)
+            open_engine(DOCKER, self._host, LONGEST).save_image(own, folder / "image.tar")
             self.take_layer(folder, name_image(identity), ())

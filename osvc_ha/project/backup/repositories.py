@@ -11,10 +11,10 @@ from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.plugins.backups.kinds import SECONDS
-from osvc_ha.project.containers import DOCKER
 from osvc_ha.project.reaching import PART, spell_command
 from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, find_number, locate_object
 
@@ -170,7 +170,8 @@ def _refuse_moves(holders: Dict[Place, str], record: Record, orders: Orders) -> 
 
 
 def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator[Tuple[str, str]]:
-    nodes = sorted(orders.read().alive(), key=lambda node: node != record.home)
+    # This node comes first, because one of another release does not answer.
+    nodes = sorted(orders.read().alive(), key=lambda node: (node != orders.local, node != record.home))
     for identity in dict.fromkeys(ids):
         if (node := next((node for node in nodes if read_image_id(DOCKER, identity, orders, node)), None)) is not None:
             yield identity, node

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -13,9 +11,11 @@ from osvc_ha.admin.operations.images import open_images, read_image_id
 from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.agents.orders import Orders
 from osvc_ha.machine import node_files
+from osvc_ha.machine.engine.errors import EngineError
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.saving import load_saving
-from osvc_ha.project.containers import DOCKER
 from osvc_ha.project.records import Image, Place, Record
 
 from . import points
@@ -88,19 +88,19 @@ def _supply_image(image: Image, opened: Opened, root: Path, orders: Orders) -> N
     saved = [one for one in opened.snapshots if one.host == points.name_image(image.id)]
     orders.say(f"{'loading' if saved else 'pulling'} {image.name}")
     if not saved and not image.digest:
-        orders.run([DOCKER, "pull", image.name], seconds=LONGEST)
+        store.pull_image(image.name)
         return
     if saved:
         reference = _load_image(opened.restic.fetch_folder(saved[-1], root / saved[-1].host) / "image.tar", orders)
     else:
         reference = image.digest
-        orders.run([DOCKER, "pull", reference], seconds=LONGEST)
+        store.pull_image(reference)
     found = store.find_image(reference)
     if found is None:
         raise ApplyError(f"the image {image.name} has not arrived on {orders.local}; check Docker's free space")
     architecture = store.read_architecture()
     if not found.runs_on(architecture):
-        orders.attempt([DOCKER, "rmi", reference])
+        store.discard_image(reference)
         trouble = f"the backup's image {image.name} is for {found.architecture}, and {orders.local} is {architecture}"
         raise UnsafePlan(f"{trouble}; restore on a node of that architecture")
     store.note_ids({image.id, found.id})
@@ -108,12 +108,12 @@ def _supply_image(image: Image, opened: Opened, root: Path, orders: Orders) -> N
 
 def _load_image(file: Path, orders: Orders) -> str:
     """Return the id that the image has here."""
-    said = orders.run([DOCKER, "load", f"--input={file}"], seconds=LONGEST)
-    os.unlink(file)
-    loaded = re.search(r"^Loaded image(?: ID)?: (\S+)$", said, re.MULTILINE)
-    if loaded is None or "Error unpacking" in said:
-        raise ApplyError(f"Docker has not loaded an image of the backup: {said.strip()}; check its free space")
-    return loaded[1]
+    try:
+        return Docker(orders.host, LONGEST).load_image(file)
+    except EngineError as error:
+        raise ApplyError(f"Docker has not loaded an image of the backup: {error.words}; check its free space") from error
+    finally:
+        file.unlink(missing_ok=True)
 
 
 def name_images(record: Record, orders: Orders) -> None:

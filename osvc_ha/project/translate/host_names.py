@@ -5,8 +5,8 @@ These names come from the running project. So they are in no file for git, and a
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Dict, Optional, Set
+from collections.abc import Iterable, Mapping
+from typing import Dict, Optional, Set
 
 from osvc_ha.cluster.host_names import ID_LENGTH, KEYWORD, read_host_names
 from osvc_ha.cluster.types import Object
@@ -15,8 +15,8 @@ from .project import allowed, digest
 from .services import Import
 
 
-def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[str, Sequence[Any]]) -> Dict[str, Dict[str, str]]:
-    """Return the host names for ``add_host_names``. earlier: the deployed services. old: the containers of Compose, by service."""
+def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[str, str]) -> Dict[str, Dict[str, str]]:
+    """Return the host names for ``add_host_names``. earlier: the deployed services. old: those under Compose, by service."""
     deployed: Set[Optional[str]] = set()
     found = {}
     for service in earlier:
@@ -26,9 +26,8 @@ def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[st
         for container in group.containers:
             name = f"{result.choices.namespace}.{container.name}"
             # A container that has run in the cluster has left the data under Compose's name behind, and that data is stale.
-            originals = () if name in deployed else old.get(container.name, ())
-            original = min(originals, key=lambda one: one["Name"], default=None)
-            host_name = original["Config"]["Hostname"] if original else digest(name, ID_LENGTH)
+            original = None if name in deployed else old.get(container.name)
+            host_name = original or digest(name, ID_LENGTH)
             keywords = {KEYWORD: host_name}
             if group.everywhere:
                 # Monitors tell the nodes apart by it.

@@ -21,6 +21,7 @@ from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources import images as image_sources
 from osvc_ha.host import Host
+from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.peers import OtherRelease
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.containers import find_image_trouble
@@ -358,6 +359,6 @@ def test_a_server_whose_image_a_build_has_deleted_is_not_adopted_with_another(no
     served = nodes.build("n2", 1)
     nodes.start("n2")
     nodes.build("n2", 2)
-    store, deployment = describe_deploy(nodes.enter("n2"), {"Image": served})
+    store, deployment = describe_deploy(nodes.enter("n2"), ContainerDetails("1", "db", image_id=served))
     with pytest.raises(ConfigError, match="run `docker compose up -d db`"):
         adopting._choose_image("shop/svc/db", store, deployment)

@@ -1,7 +1,5 @@
 """What a project's commands do to the volumes of a real engine."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from osvc_ha.host import Host
@@ -22,6 +20,6 @@ def test_a_removal_leaves_the_volumes_of_services_with_similar_names(engine, mon
     others = {"osvc-ha.shop-web.app.data", "osvc-ha.shop.web2.data"}
     for name in ("osvc-ha.shop.web.data", *others):
         engine.must("volume", "create", name)
-    monkeypatch.setattr(removal, "DOCKER", engine.program)
-    removal.remove_volumes(["shop/svc/web"], SimpleNamespace(attempt=lambda argv, node: Host().run(argv, 60)), "n1")
+    monkeypatch.setenv("DOCKER_HOST", engine.address)
+    removal.remove_volumes(Host(), ["shop/svc/web"])
     assert {name for name in engine.must("volume", "ls", "--quiet").split() if name.startswith("osvc-ha.")} == others

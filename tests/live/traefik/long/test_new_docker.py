@@ -8,6 +8,7 @@ import pytest
 from osvc_ha.agents.health import report_health
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, make_certificate
+from osvc_ha.machine.peers import Peer
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
@@ -31,7 +32,8 @@ def test_the_import_refuses_an_old_image_where_an_engine_would(engine, monkeypat
     # The second program brings the loader, which ldd does not name for this Traefik.
     engine.make_bare_image("traefik:latest", other_version("traefik-3.0.0").resolve() / "traefik", "/usr/bin/true")
     cluster = SimpleNamespace(alive=lambda: ["n2"])
-    orders = SimpleNamespace(read=lambda: cluster, run=lambda argv, node="": engine.must(*argv[1:]))
+    monkeypatch.setenv("DOCKER_HOST", engine.address)
+    orders = SimpleNamespace(read=lambda: cluster, host=Host(), seconds=60, reach=lambda node: Peer(node, True, Host()))
     monkeypatch.setattr(proxy_trial, "OLD_API", engine.must("version", "--format={{.Server.MinAPIVersion}}"))
     assert proxy_trial.find_refusing_engines("traefik:latest", orders) == []
     monkeypatch.setattr(proxy_trial, "OLD_API", REFUSED_API)

@@ -15,6 +15,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed, Host
 from osvc_ha.lab.testing import FakeHost
+from osvc_ha.machine.engine.programs import does_podman_print_lists
 from tests.support.nodes import containers
 
 TREE = Path(__file__).parents[4]
@@ -80,9 +81,9 @@ def test_the_line_that_hides_this_node_is_named(monkeypatch: pytest.MonkeyPatch,
 
 def test_podman_is_asked_for_nothing_that_exists() -> None:
     """One before 4.4 prints an empty list where Docker, and later ones, print nothing."""
-    assert node.lists(FakeHost(programs={"podman": Completed(125, "[]\n", "no such container")}))
-    assert not node.lists(FakeHost(programs={"podman": Completed(125, "\n", "no such container")}))
-    assert not node.lists(FakeHost())
+    assert does_podman_print_lists(FakeHost(programs={"podman": Completed(125, "[]\n", "no such container")}))
+    assert not does_podman_print_lists(FakeHost(programs={"podman": Completed(125, "\n", "no such container")}))
+    assert not does_podman_print_lists(FakeHost())
 
 
 def test_the_pages_wrapper_has_podman_print_an_object(tmp_path: Path) -> None:

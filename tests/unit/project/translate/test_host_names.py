@@ -30,7 +30,7 @@ def convert(services, cluster=None):
 def deploy(services, host_name=None, cluster=None):
     """The cluster after a deploy. host_name: of each container of Compose."""
     result = convert(services, cluster)
-    old = {name: [{"Name": f"/shop-{name}-1", "Config": {"Hostname": host_name}}] for name in services} if host_name else {}
+    old = dict.fromkeys(services, host_name) if host_name else {}
     names = choose_host_names(result, cluster.objects.values() if cluster else (), old)
     after = cluster_with(result)
     return replace(after, objects={path: replace(one, config=add_host_names(one.config, names)) for path, one in after.objects.items()})

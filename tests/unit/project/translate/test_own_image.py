@@ -3,6 +3,7 @@
 import pytest
 
 from osvc_ha.cluster.networks import NEEDS
+from osvc_ha.machine.engine.values import ContainerDetails, Mounted
 from osvc_ha.project.apply.returning import mark_initialised
 from osvc_ha.project.translate.own_image import merge_run_args
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
@@ -67,7 +68,7 @@ def test_a_vendors_image_keeps_the_way_of_its_first_import():
 
 def test_bitnamis_init_scripts_do_not_run_again_on_restored_data(tmp_path):
     """Its entrypoint looks only for this file. A link that the container has left under that name is not followed."""
-    container = {"Mounts": [{"Source": str(tmp_path), "Destination": "/bitnami/postgresql"}]}
+    container = ContainerDetails("1", "db", mounts=(Mounted("/bitnami/postgresql", str(tmp_path)),))
     mark = tmp_path / ".user_scripts_initialized"
     mark_initialised(container)
     assert mark.is_file()
