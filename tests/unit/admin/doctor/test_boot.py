@@ -15,7 +15,7 @@ from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.host import Completed, Host
 from osvc_ha.lab.testing import FakeHost
-from osvc_ha.plugins.findings import Change, Verdict
+from osvc_ha.plugins.findings import Change, Verdict, change_by_om
 
 ALL = frozenset({"n1", "n2", "n3"})
 BOOT = Boot(after=(), stored_names=ALL, served_names=ALL, first="find /var/lib/opensvc/osvcd.pid")
@@ -106,6 +106,23 @@ def test_a_setting_of_the_server_is_no_unused_value():
     assert "mongod.quiet" in said
 
 
+@pytest.mark.parametrize(("code", "made"), [(0, ["interval", "timeout"]), (1, ["interval"])])
+def test_the_second_timer_is_set_only_after_the_first_has_spread(monkeypatch, code, made):
+    """With the old interval and the new time-out, a healthy peer would look dead."""
+    moments = {}
+
+    def om(argv, text):
+        moments[argv[-1]] = host.monotonic()
+        return Completed(code, "", "")
+
+    host = FakeHost(programs={"om": om})
+    monkeypatch.setattr(fixing.Feed, "read", lambda _: Cluster("", "", "n1", {"n1": Node("n1", True)}, {}))
+    change = change_by_om(("set", "interval"), ("set", "timeout"), pause=10)
+    error = fixing.make(fixing.Fix("takeover", (change,)), host, print).error
+    assert list(moments) == made
+    assert error if code else moments["timeout"] - moments["interval"] >= 10
+
+
 def test_a_restart_of_the_agent_counts_when_a_new_daemon_answers(monkeypatch, tmp_path):
     """Under systemd the old daemon still answers when `om daemon restart` has ended."""
     pid, pids = tmp_path / "pid", ["11", "11", "", "12"]
@@ -115,7 +132,7 @@ def test_a_restart_of_the_agent_counts_when_a_new_daemon_answers(monkeypatch, tm
     monkeypatch.setattr(host, "sleep", lambda _: pid.write_text(pids.pop(0)))
     monkeypatch.setattr(fixing, "daemon_pid", lambda _: int(pid.read_text() or 0))
     monkeypatch.setattr(fixing.Feed, "read", lambda _: Cluster("", "", "n1", {"n1": Node("n1", True)}, {}))
-    assert fixing.make(fixing.Fix("certificate", (Change("om daemon restart"),)), host, print).error == ""
+    assert fixing.make(fixing.Fix("certificate", (change_by_om(("daemon", "restart")),)), host, print).error == ""
     assert pid.read_text() == "12"
 
 
