@@ -50,8 +50,7 @@ class Record(NamedTuple):
         return self.path.partition(OF_SYSTEM)[0]
 
 
-# The node process of the previous release runs until the install, and would replace a record with a number.
-RECORD_FORMAT = Format(Record, 1, in_status=True, omits_number=True)
+RECORD_FORMAT = Format(Record, 1, in_status=True)
 
 
 def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "") -> None:

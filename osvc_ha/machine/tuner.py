@@ -16,8 +16,7 @@ from osvc_ha.planner.tuning import Tried, Tuning
 from osvc_ha.planner.types import Step
 
 FILE = "osvc_ha-settings.json"
-# The node process of the previous release runs until the install, and would forget a setting with a number.
-TRIED_FORMAT = Format(Tried, 1, in_status=True, omits_number=True)
+TRIED_FORMAT = Format(Tried, 1, in_status=True)
 
 
 class Tuner:

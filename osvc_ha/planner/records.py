@@ -37,14 +37,12 @@ class Format(Generic[R]):
     """Loads and dumps one kind of record. ``place`` names the file or the object, for the two errors above.
 
     in_status: a status check reads it, which msgspec's import would slow by a sixth. Only the outer type of each field is checked then.
-    omits_number: the previous release reads it, and takes no unknown key. That works for format 1 only.
     """
 
-    def __init__(self, kind: Type[R], number: int, in_status: bool = False, omits_number: bool = False) -> None:
+    def __init__(self, kind: Type[R], number: int, in_status: bool = False) -> None:
         self._kind = kind
         self._number = number
         self._check_value = _check_outer_type if in_status else _check_type
-        self._omits_number = omits_number and number == FIRST_FORMAT
 
     def load(self, text: str, place: object) -> R:
         """Return the record in a text."""
@@ -72,9 +70,7 @@ class Format(Generic[R]):
     def dump(self, record: R) -> str:
         """Return a record as one line of JSON."""
         fields = {name: getattr(record, name) for name in self._types}
-        if not self._omits_number:
-            fields[FORMAT_KEY] = self._number
-        return json.dumps(fields, default=asdict)
+        return json.dumps({**fields, FORMAT_KEY: self._number}, default=asdict)
 
     def describe(self, record: R) -> Dict[str, Any]:
         """Return a record as parsed JSON, for a record or a message that contains it."""

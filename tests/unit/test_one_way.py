@@ -119,3 +119,19 @@ def test_no_check_no_start_and_no_node_process_loads_dockers_sdk() -> None:
 def test_a_command_line_of_an_engine_is_noticed(line: str) -> None:
     """In each form that somebody has written."""
     assert any(map(is_engine_line, ast.walk(ast.parse(line))))
+
+
+def parses_stored_json(node: ast.AST) -> bool:
+    """Is this ``json.loads`` of what a file or a sec object has?"""
+    if not (isinstance(node, ast.Call) and ast.unparse(node.func) == "json.loads"):
+        return False
+    readers = ("read", "read_plain", "read_text", "read_bytes")
+    return any(isinstance(inner, ast.Attribute) and inner.attr in readers for inner in ast.walk(node.args[0]))
+
+
+def test_only_a_format_loads_a_record() -> None:
+    """planner/records.py checks its number and its types. What these files parse has no shape of ours, or ends with a boot."""
+    of_others = {"agents/sources/engine_rules.py", "machine/extras.py", "systems/patroni/client/given.py"}
+    copies_of_configs = {"agents/last_keywords.py", "agents/config_memory.py", "cli/importing.py"}
+    below_run = {"systems/haproxy/client/loading.py", "systems/folder/client/sender.py", "systems/folder/client/snapshots/process.py"}
+    assert find_files(parses_stored_json) - of_others - copies_of_configs - below_run == set()

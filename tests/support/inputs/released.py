@@ -7,7 +7,9 @@ import pytest
 from osvc_ha.host import Host
 
 FIRST_RELEASE = "a3a02ac"
-RELEASES = (FIRST_RELEASE, "d596bbc", "4db54659")
+# The only one with which today's nodes share a cluster.
+PREVIOUS_RELEASE = "54c18ec7"
+RELEASES = (FIRST_RELEASE, "d596bbc", "4db54659", PREVIOUS_RELEASE)
 
 
 def unpack(part: str, folder: Path, release: str = FIRST_RELEASE) -> None:

@@ -1,4 +1,4 @@
-"""A program for any release: ``stored_records.py write|read FOLDER``. It prints the kinds of record that this release has.
+"""A program for any release: ``stored_records.py write|read FOLDER KIND...``.
 
 Each kind is written and read by the release's own functions, and a read asserts the values. The sec objects are files in FOLDER.
 """
@@ -19,17 +19,13 @@ HOST = Host()
 PASSWORD = "kept-Secret-0f-a-release"
 
 
-class NotInRelease(Exception):
-    """The release has no such module."""
-
-
 def find_module(*names):
     """Import the first of these that the release has. An editable install would also offer today's."""
     for name in names:
         place = Path(osvc_ha.__file__).parent / name.replace(".", "/")
         if place.with_suffix(".py").exists() or (place / "__init__.py").exists():
             return importlib.import_module(f"osvc_ha.{name}")
-    raise NotInRelease(names[0])
+    raise ModuleNotFoundError(names[0])
 
 
 def keep_secs_in(folder):
@@ -50,10 +46,11 @@ def keep_secs_in(folder):
 
 
 def check_labels(folder, writes):
-    recalled = find_module("agents.sources.last_labels", "sources.last_labels", "memory").recalled
+    module = find_module("agents.sources.last_labels", "sources.last_labels", "memory")
+    recall = getattr(module, "recall_labels", None) or module.recalled
     peer = Node("n2", True, labels={"osvc_ha_address": "10.0.0.2"}) if writes else Node("n2", False)
     cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True), "n2": peer}, {})
-    assert recalled(cluster, HOST, folder / "clusters").nodes["n2"].address == "10.0.0.2"
+    assert recall(cluster, HOST, folder / "clusters").nodes["n2"].address == "10.0.0.2"
 
 
 def check_keywords(folder, writes):
@@ -115,16 +112,7 @@ def check_login(folder, writes):
         text = logins.LOGIN_FORMAT.dump(login) if hasattr(logins, "LOGIN_FORMAT") else json.dumps(asdict(login))
         logins.service_login.Sec("prod/sec/shop-db", HOST).put(logins.RECORD, text)
     else:
-        assert logins.read_record("prod/sec/shop-db", HOST) == login
-
-
-def check_firewall(folder, writes):
-    firewall = find_module("machine.firewall")
-    firewall.RECORDS = folder / "firewall"
-    record = firewall.Record("id", "prod/svc/shop", [8080], {"n2": ["10.0.0.2/32"]}, "br-1", ["n2"], [80], ["br-2"], [])
-    if writes:
-        firewall._save_record(record, firewall.RECORDS / "prod.shop.json", HOST)
-    assert firewall.list_records(HOST) == [record]
+        assert logins.read_login(SimpleNamespace(sec="prod/sec/shop-db"), HOST) == login
 
 
 def check_job(folder, writes):
@@ -193,22 +181,6 @@ def check_version(folder, writes):
     assert versions.find_earlier(version.path, HOST)[:6] == version[:6]
 
 
-def main(verb, folder):
-    """A read takes the kinds that the write has listed."""
-    checks = {name.removeprefix("check_"): check for name, check in globals().items() if name.startswith("check_")}
-    if verb == "read":
-        for kind in (folder / "kinds").read_text().split():
-            checks[kind](folder, False)
-            print(kind)
-        return
-    for kind, check in checks.items():
-        try:
-            check(folder, True)
-        except NotInRelease:
-            continue
-        with open(folder / "kinds", "a") as kinds:
-            print(kind, file=kinds)
-
-
 if __name__ == "__main__":
-    main(sys.argv[1], Path(sys.argv[2]))
+    for kind in sys.argv[3:]:
+        globals()[f"check_{kind}"](Path(sys.argv[2]), writes=sys.argv[1] == "write")

@@ -22,16 +22,22 @@ from osvc_ha.machine.processes import Process
 NEEDS = Needs.NOTHING
 WATCHER = "osvc_ha.systems.application.client.watcher"
 GENTLY = (signal.SIGTERM, 15.0)
+# In a follower's directory, from before its process is ended until its job has begun.
+MOVING = "moving"
 
 
 def list_changes(host: Host) -> Iterator[Change]:
-    """Yield a change for each of these processes."""
+    """Yield a change for each of these processes, and for each follower that is half moved."""
     for process in processes.search(lambda process: _is_of_root(process, host), host):
         name = f"process {process.pid}"
         if process.argv[-2:-1] == (WATCHER,):
             yield Change(name, "the node process watches its containers now", partial(_move_watcher, process, host))
         elif log := _find_follower_log(process):
             yield Change(name, "the node process runs this follower now", partial(_move_follower, process, log, host))
+    for name in jobs.list_jobs(host):
+        job = jobs.read_job(name, host)
+        if job and job.system == "follow" and Path(job.log).with_name(MOVING).exists():
+            yield Change(job.log, "an install was interrupted before this follower had begun", partial(_begin_follower, name, job, host))
 
 
 def _is_of_root(process: Process, host: Host) -> bool:
@@ -60,9 +66,15 @@ def _move_follower(process: Process, log: Path, host: Host) -> None:
     name = jobs.name_job("follow", log.parent)
     job = jobs.Job("follow", str(log), {"argv": list(argv)}, environ)
     ensure_node_process(host)
+    host.replace(log.with_name(MOVING), "")
     jobs.write_job(name, job, host)
     end_process("follower", process.pid, host, GENTLY)
+    _begin_follower(name, job, host)
+
+
+def _begin_follower(name: str, job: jobs.Job, host: Host) -> None:
     jobs.begin_job(name, job, host)
+    host.remove(Path(job.log).with_name(MOVING))
 
 
 def _move_watcher(process: Process, host: Host) -> None:

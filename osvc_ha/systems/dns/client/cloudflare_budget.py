@@ -7,18 +7,29 @@ five minutes, so the count is never too low.
 
 from __future__ import annotations
 
-import json
 import math
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Optional
+from typing import NamedTuple, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.records import DamagedRecord, Format, OtherFormat
 
 FILE = "cloudflare-calls.json"
 WINDOW = 300.0
 SLOT = 10.0
 LOCK_SECONDS = 5.0
+
+
+class Counted(NamedTuple):
+    """What the file has. calls: the number of a slot -> its calls. closed_until: no call is made before this time."""
+
+    calls: Mapping[str, int]
+    closed_until: float
+
+
+COUNTED_FORMAT = Format(Counted, 1, in_status=True)
 
 
 class Spent(HaError):
@@ -79,15 +90,15 @@ class Budget:
         return {slot: calls for slot, calls in slots.items() if now - WINDOW < (slot + 1) * SLOT and slot * SLOT <= now}, closed
 
     def _write(self, slots: dict[int, int], closed: float) -> None:
-        text = json.dumps({"closed_until": closed, "calls": {str(slot): calls for slot, calls in slots.items()}})
+        text = COUNTED_FORMAT.dump(Counted({str(slot): calls for slot, calls in slots.items()}, closed))
         self.host.replace(self.path, text + "\n")
 
 
 def _parsed(text: Optional[str]) -> Optional[tuple[dict[int, int], float]]:
     try:
-        kept = json.loads(text or "")
-        return {int(slot): int(calls) for slot, calls in kept["calls"].items()}, float(kept["closed_until"])
-    except (ValueError, TypeError, KeyError, AttributeError):
+        kept = COUNTED_FORMAT.load(text or "", "the count of calls")
+        return {int(slot): int(calls) for slot, calls in kept.calls.items()}, kept.closed_until
+    except (DamagedRecord, OtherFormat, ValueError, TypeError):
         return None
 
 
