@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import ContextManager, NamedTuple, Optional, Tuple
 
 from osvc_ha.machine import durable
-from osvc_ha.machine.child import command, launched
+from osvc_ha.machine.child import PIPES, Redirection, command, launched
 from osvc_ha.machine.connect import LARGEST_ANSWER, connect
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.ports import ask_kernel, sockets
@@ -55,13 +55,14 @@ class Host:
         seconds: float = RUN_SECONDS,
         text: str = "",
         env: Optional[Mapping[str, str]] = None,
+        files: Redirection = PIPES,
     ) -> Completed:
         """Run a program to its end; its exit code is the caller's to judge.
 
         ApplyError when it is missing or outlives its deadline; it is killed then, together with what it
         started. It has no terminal: a program that would ask for a password fails at once.
         """
-        with self._command(argv, env) as child:
+        with self._command(argv, env, files) as child:
             try:
                 out, err = child.communicate(text, timeout=seconds)
             except subprocess.TimeoutExpired as error:
@@ -71,17 +72,19 @@ class Host:
                     f"{argv[0]}: ended with exit code {child.returncode}, but a program it started kept its output open "
                     f"for {seconds:g} s; redirect the output of what is to stay"
                 ) from error
-        return Completed(child.returncode, out, err)
+        return Completed(child.returncode, out or "", err)
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
-        return command(argv, env)
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
+        return command(argv, env, files)
 
-    def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> int:
+    def launch(
+        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
+    ) -> int:
         """Start a program that outlives us, in its own session, holding none of our pipes. Returns its pid.
 
-        user: the account that it runs as, with that account's groups; "" for ours.
+        user: the account that it runs as, with that account's groups; "" for ours. umask: None for ours.
         """
-        return launched(argv, log, env, user)
+        return launched(argv, log, env, user, umask)
 
     def read(self, path: Path, lossy: bool = False) -> Optional[str]:
         """Return the text of a file, None when there is none.

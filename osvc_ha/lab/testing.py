@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Optional, Tuple, Union
 
 from osvc_ha.host import RUN_SECONDS, SOCKET_SECONDS, Completed, Host
+from osvc_ha.machine.child import PIPES, Redirection
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
 Program = Callable[[Sequence[str], str], Completed]
@@ -56,7 +57,14 @@ class FakeHost(Host):
         self.files_at_most = 1_000_000
         self._next_pid = 1000
 
-    def run(self, argv: Sequence[str], seconds: float = RUN_SECONDS, text: str = "", env: Optional[Mapping[str, str]] = None) -> Completed:
+    def run(
+        self,
+        argv: Sequence[str],
+        seconds: float = RUN_SECONDS,
+        text: str = "",
+        env: Optional[Mapping[str, str]] = None,
+        files: Redirection = PIPES,
+    ) -> Completed:
         """Return what ``programs`` says; ApplyError for a program that is not there."""
         self.ran.append(tuple(argv))
         program = self.programs.get(argv[0])
@@ -64,7 +72,9 @@ class FakeHost(Host):
             raise ApplyError(f"{argv[0]}: not found; install it or name its path by keyword")
         return program if isinstance(program, Completed) else program(argv, text)
 
-    def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> int:
+    def launch(
+        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
+    ) -> int:
         """Run it, and let its pid live until it is killed."""
         self.run(argv)
         self._next_pid += 1

@@ -10,7 +10,7 @@ import subprocess
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Dict, List, Optional
+from typing import BinaryIO, Dict, List, NamedTuple, Optional
 
 from osvc_ha.machine.accounts import as_user
 from osvc_ha.planner.errors import ApplyError
@@ -24,8 +24,18 @@ REAP_SECONDS = 1.0
 _SERVERS: Dict[int, subprocess.Popen[bytes]] = {}
 
 
+class Redirection(NamedTuple):
+    """Holds the open files that a program gets in place of pipes. source: its standard input. sink: its standard output."""
+
+    source: Optional[BinaryIO] = None
+    sink: Optional[BinaryIO] = None
+
+
+PIPES = Redirection()
+
+
 @contextlib.contextmanager
-def command(argv: Sequence[str], env: Optional[Mapping[str, str]]) -> Iterator[subprocess.Popen[str]]:
+def command(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection = PIPES) -> Iterator[subprocess.Popen[str]]:
     """Yield a program in a session of its own, with pipes to all its streams. ApplyError when it cannot be started.
 
     Unless the body succeeds, its whole session is killed: its children hold our pipes and its locks. A process that sleeps in the kernel (a
@@ -34,7 +44,7 @@ def command(argv: Sequence[str], env: Optional[Mapping[str, str]]) -> Iterator[s
     child: Optional[subprocess.Popen[str]] = None
     try:
         with _interrupted_later():
-            child = _started(argv, env)
+            child = _started(argv, env, files)
         yield child
     except BaseException:
         if child is not None:
@@ -50,12 +60,19 @@ def command(argv: Sequence[str], env: Optional[Mapping[str, str]]) -> Iterator[s
                     pipe.close()
 
 
-def _started(argv: Sequence[str], env: Optional[Mapping[str, str]]) -> subprocess.Popen[str]:
+def _started(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> subprocess.Popen[str]:
     _reap()
     pipe = subprocess.PIPE
     try:
         return subprocess.Popen(
-            list(argv), stdin=pipe, stdout=pipe, stderr=pipe, encoding="utf-8", errors="replace", env=env, start_new_session=True
+            list(argv),
+            stdin=files.source or pipe,
+            stdout=files.sink or pipe,
+            stderr=pipe,
+            encoding="utf-8",
+            errors="replace",
+            env=env,
+            start_new_session=True,
         )
     except FileNotFoundError as error:
         raise ApplyError(f"{argv[0]}: not found; install it or name its path by keyword") from error
@@ -81,7 +98,7 @@ def _interrupted_later() -> Iterator[None]:
             signal.raise_signal(late)
 
 
-def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], user: str) -> int:
+def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], user: str, umask: Optional[int]) -> int:
     """Start a program in a session of its own, its output in a log, and leave it. Returns its pid. ApplyError when it cannot be started."""
     account = as_user(user) if user else {}
     try:
@@ -89,7 +106,14 @@ def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], u
         # The folder may be the account's, and a link there would have root write elsewhere.
         with os.fdopen(os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o640), "ab") as sink:
             child = subprocess.Popen(
-                list(argv), stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, start_new_session=True, env=env, **account
+                list(argv),
+                stdin=subprocess.DEVNULL,
+                stdout=sink,
+                stderr=sink,
+                start_new_session=True,
+                env=env,
+                umask=-1 if umask is None else umask,
+                **account,
             )
     except OSError as error:
         raise ApplyError(f"{argv[0]}: {error.strerror}; install it or name its path by keyword") from error

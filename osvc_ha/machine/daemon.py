@@ -17,8 +17,6 @@ LOG = LazyLog("osvc_ha.daemon")
 POLL = 0.05
 QUICK_POLL = 0.02
 KILL_SECONDS = 5.0
-PRIVATELY = ("/bin/sh", "-c", 'umask 077; exec "$@"', "sh")
-"""In front of a command: only its own account may use the files that it makes."""
 KEEPER = ("/bin/sh", "-c", 'while "$@"; [ $? -gt 128 ]; do sleep 1; done', "sh")
 """In front of a command: it is restarted after a death by a signal."""
 CPU = Path("/proc/cpuinfo")
@@ -44,9 +42,11 @@ class Start:
         self._host = host
         self._watched = False
 
-    def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> None:
+    def launch(
+        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
+    ) -> None:
         """Start the process, as ``Host.launch`` does."""
-        self.pid = self._host.launch(argv, log, env, user)
+        self.pid = self._host.launch(argv, log, env, user, umask)
         self._watched = True
 
     def watch(self, pid: int) -> None:

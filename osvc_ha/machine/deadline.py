@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Optional
 
 from osvc_ha.host import RUN_SECONDS, Completed, Host
+from osvc_ha.machine.child import PIPES, Redirection
 from osvc_ha.planner.errors import ApplyError
 
 # A program that tidies up (a reload that has begun, the end of a write pause) still gets this long.
@@ -41,10 +42,11 @@ class TimedHost(Host):
         seconds: float = RUN_SECONDS,
         text: str = "",
         env: Optional[Mapping[str, str]] = None,
+        files: Redirection = PIPES,
     ) -> Completed:
         """Run a program as any Host, within the time that is left."""
         left = self._until - time.monotonic()
-        return super().run(argv, max(LEAST_SECONDS, min(seconds, left)), text, env)
+        return super().run(argv, max(LEAST_SECONDS, min(seconds, left)), text, env, files)
 
 
 class TooLate(BaseException):

@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from typing import Optional, Set
 
 from osvc_ha.host import Host
+from osvc_ha.machine.child import Redirection
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 
@@ -35,9 +36,9 @@ class InterruptibleHost(Host):
             raise KeyboardInterrupt
 
     @contextmanager
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> Iterator[subprocess.Popen[str]]:
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> Iterator[subprocess.Popen[str]]:
         self.sleep(0)
-        with super()._command(argv, env) as child:
+        with super()._command(argv, env, files) as child:
             self._children.add(child.pid)
             try:
                 self.sleep(0)

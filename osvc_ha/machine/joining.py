@@ -28,7 +28,7 @@ table ip osvc_ha {{
 }}
 """
 # A question leaves with a loopback address. The chain `guard` closes what that setting would open.
-LOAD = "nft -f - && echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet"
+ROUTE_LOCALNET = "/proc/sys/net/ipv4/conf/all/route_localnet"
 # What a tunnel carries in a VPN with an MTU of 1280. The tunnel reports a smaller one by itself, but a datagram is lost for that.
 PEER_MTU = 1230
 
@@ -58,7 +58,8 @@ def adjust_container(container: ContainerDetails, hosts: str, resolver: str, hos
             file.write(f"{address.ip} {name}\n" if re.fullmatch(NAME, name, re.ASCII) else "")
     except OSError as error:
         raise ApplyError(f"{hosts}: cannot be written: {error.strerror}") from error
-    _run([*inside, "sh", "-c", LOAD], host, REDIRECTION.format(resolver=resolver))
+    _run([*inside, "nft", "-f", "-"], host, REDIRECTION.format(resolver=resolver))
+    _run([*inside, "tee", ROUTE_LOCALNET], host, "1\n")
 
 
 def _run(argv: Sequence[str], host: Host, text: str = "") -> None:

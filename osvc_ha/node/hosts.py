@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import ContextManager, Optional
 
 from osvc_ha.host import Host
+from osvc_ha.machine.child import Redirection
 from osvc_ha.machine.deadline import TimedHost
 from osvc_ha.node.follower.loop import StoppableHost
 
@@ -16,12 +17,14 @@ from osvc_ha.node.follower.loop import StoppableHost
 class _Inheriting(Host):
     """Gives its programs its own variables."""
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
-        return super()._command(argv, self.environ if env is None else env)
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
+        return super()._command(argv, self.environ if env is None else env, files)
 
-    def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> int:
+    def launch(
+        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
+    ) -> int:
         """Start a program that outlives us."""
-        return super().launch(argv, log, self.environ if env is None else env, user)
+        return super().launch(argv, log, self.environ if env is None else env, user, umask)
 
 
 class JobHost(_Inheriting, StoppableHost):
@@ -54,9 +57,9 @@ class CallHost(_Inheriting, TimedHost):
         self._refuse_abandoned()
         super().sleep(seconds)
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
         self._refuse_abandoned()
-        return super()._command(argv, env)
+        return super()._command(argv, env, files)
 
     def _refuse_abandoned(self) -> None:
         if self._is_abandoned:

@@ -9,11 +9,11 @@ import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, BinaryIO, Literal, NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import run_as
-from osvc_ha.machine.child import command
+from osvc_ha.machine.child import Redirection, command
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.scratch_postgres import Scratch
 from osvc_ha.planner.errors import ApplyError
@@ -63,16 +63,26 @@ def hold_wal(psql: Sequence[str], variables: Mapping[str, str]) -> Iterator[Sess
 def write_tar(pg_basebackup: Sequence[str], variables: Mapping[str, str], file: Path, host: Host) -> None:
     """Save the data directory and its WAL. The WAL is copied last, so call this inside ``hold_wal``. pg_basebackup: with its login."""
     options = "-w", "-D-", "-Ft", "--wal-method=fetch", "--checkpoint=fast"
-    done = host.run(["sh", "-c", 'exec "$@" >"$0"', str(file), *pg_basebackup, *options], SECONDS, env=variables)
+    with _open_backup(file, "wb") as sink:
+        done = host.run([*pg_basebackup, *options], SECONDS, env=variables, files=Redirection(sink=sink))
     if done.code:
         raise ApplyError(done.words)
 
 
 def unpack_tar(file: Path, data: Path, user: str, host: Host) -> None:
     """Unpack a backup with the rights of the server's account, because that server has written it."""
-    done = host.run(["sh", "-c", 'exec "$@" <"$0"', str(file), *run_as(user), "tar", "-xf-", "-C", str(data)], SECONDS)
+    with _open_backup(file, "rb") as source:
+        done = host.run([*run_as(user), "tar", "-xf-", "-C", str(data)], SECONDS, files=Redirection(source=source))
     if done.code:
         raise ApplyError(f"{file}: cannot be unpacked into {data}: {done.words}")
+
+
+def _open_backup(file: Path, mode: Literal["rb", "wb"]) -> BinaryIO:
+    """Open a file for a program whose account may not."""
+    try:
+        return file.open(mode)
+    except OSError as error:
+        raise ApplyError(f"{file}: {error.strerror}") from error
 
 
 def verify_tar(file: Path, server: Scratch) -> str:

@@ -15,7 +15,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import daemon, processes
-from osvc_ha.machine.daemon import POLL, PRIVATELY, Ended, Idle, Start, after
+from osvc_ha.machine.daemon import POLL, Ended, Idle, Start, after
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import pid_at, who_listens
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -98,7 +98,7 @@ def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Hos
         start.run(argv, [*mounts, f"--workdir={folder}", *(config.run_args if folder == server_directory(config) else ())])
     else:
         # CONFIG REWRITE sets the mode of the configuration to 0644 less the umask.
-        start.launch([*PRIVATELY, *argv], folder / "launch.log", user=config.user)
+        start.launch(argv, folder / "launch.log", user=config.user, umask=0o077)
     if not start.wait(lambda: ready(peer), after(LAUNCH_SECONDS, host)) and not listens(peer):
         # The next run would not find it: a redis-server is known by the port on which it listens.
         host.kill(start.pid, signal.SIGKILL)
