@@ -1,12 +1,15 @@
 """The node process under real agents, with an application in Docker that writes its node's name ten times a second."""
 
-import json
+import shlex
 import time
 
 import pytest
 
 import osvc_ha
+from osvc_ha import PROGRAM
+from osvc_ha.cli.audit import describe_for_peer
 from osvc_ha.host import Host
+from osvc_ha.machine import peers
 from osvc_ha.machine.parallel import of_each
 from tests.support.clusters.ha_lab import INGRESS, PID_FILE, TEMPLATES, HaLab
 from tests.support.inputs.planted import until
@@ -79,7 +82,10 @@ def crash_container(lab, name):
 
 def test_the_audit_knows_the_memory_of_a_running_application(lab):
     """The other nodes ask for this by ssh."""
-    memory = json.loads(lab.osvc_ha(await_rest(lab), "audit", "--here", "--format=json", seconds=120).out)["memory"]
+    home = await_rest(lab)
+    request = shlex.quote(peers.write_request(describe_for_peer, [home], {}))
+    answer = lab.shell(home, f"printf %s {request} | {PROGRAM} answer")
+    _, memory = peers.read_answer(answer.partition(peers.MARK)[2]).value
     assert 0 < memory[APP] < 50 < memory["available"]
 
 

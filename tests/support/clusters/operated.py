@@ -22,6 +22,13 @@ def other_version(name):
     return folder if folder.is_dir() else pytest.skip(f"{name} is not installed")
 
 
+# Stands before a node's program. The request is the first line of its input, and names the step.
+GUARD = r"""step=$1; shift; IFS= read -r request
+case $1$request in */n2/*\"$step*) exec kill -9 $PPID ;; esac
+{ printf '%s\n' "$request"; cat; } | "$@"
+"""
+
+
 class Operated(Lab):
     def cli(self, node, words, *more):
         return self.host.run([*self.program(node), *words.split(), *map(str, more), *self.source(node)], 300)
@@ -105,7 +112,7 @@ class Operated(Lab):
 
     def rotate(self, password, *more, dies_at="never", what="password"):
         """dies_at: the step before which the command is killed on its way to n2."""
-        guard = f"sh -c 'case $0$* in */n2/*step?{dies_at}) kill -9 $PPID;; *) exec $0 $*;; esac' "
+        guard = f"sh {self.write('guard', GUARD, 0o600)} {dies_at} "
         new = self.write("new", password, 0o600)
         verb = "rotate-password" if what == "password" else "mongo rotate-keyfile"
         return self.cli("n1", f"{verb} {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
