@@ -13,7 +13,7 @@ from osvc_ha.machine import peers
 from osvc_ha.machine.parallel import of_each
 from tests.support.clusters.ha_lab import INGRESS, PID_FILE, TEMPLATES, HaLab
 from tests.support.inputs.planted import until
-from tests.support.inputs.released import unpack
+from tests.support.inputs.released import PREVIOUS_RELEASE, unpack
 from tests.support.nodes import containers
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(containers.why_not_docker()), reason=containers.why_not_docker())]
@@ -143,7 +143,7 @@ def test_a_node_with_the_last_release_takes_the_application_and_is_upgraded_unde
     """The other nodes have this version. The upgrade restarts neither the container nor HAProxy."""
     old = lab.others(await_rest(lab))[0]
     lab.shell(old, "mkdir /root/release")
-    unpack("osvc_ha", lab.file(old, "/root/release"), "54c18ec7")
+    unpack("osvc_ha", lab.file(old, "/root/release"), PREVIOUS_RELEASE)
     lab.order(old, "stop", path=INGRESS)
     lab.shell(old, f"kill {NODE_PID}; rm /var/lib/osvc_ha/migrations.json; mount --bind /root/release/osvc_ha {PACKAGE}")
     lab.order(old, "start", path=INGRESS)
