@@ -37,14 +37,16 @@ def machines(tmp_path_factory):
     """Root's login prints on each node. n4 is never booted."""
     earlier = tmp_path_factory.mktemp("earlier")
     unpack("osvc_ha", earlier, "54c18ec7")
-    files = {str(Path(osvc_ha.__file__).with_name("asked.py")): Path(asked.__file__).read_text(), "/root/.bashrc": LOGIN}
+    package = str(Path(osvc_ha.__file__).parent)
+    files = {f"{package}/asked.py": Path(asked.__file__).read_text(), "/root/.bashrc": LOGIN}
     program = {PROGRAM: str(Path(sys.executable).with_name("osvc-ha"))}
     found = namespaces.Machines(4)
     try:
         for name in ("n1", "n2"):
-            found.boot(name, namespaces.Contents(files=files, links=program))
-        script = f'#!/bin/sh\ncd /srv/earlier && exec {sys.executable} -m osvc_ha.cli "$@"\n'
-        found.boot("n3", namespaces.Contents(mounts={"/srv/earlier": str(earlier)}, files={PROGRAM: script}))
+            # The mount keeps the added module out of this tree.
+            found.boot(name, namespaces.Contents(mounts={package: package}, files=files, links=program))
+        script = f'#!/bin/sh\ncd /var/earlier && exec {sys.executable} -m osvc_ha.cli "$@"\n'
+        found.boot("n3", namespaces.Contents(mounts={"/var/earlier": str(earlier)}, files={PROGRAM: script}))
         found.shell("n3", f"chmod +x {PROGRAM}")
         found.open_ssh(("n1", "n2", "n3"))
         yield found
