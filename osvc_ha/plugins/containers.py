@@ -26,7 +26,7 @@ from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.logs import Logs, Matters
 from osvc_ha.planner.errors import ConfigError
 
-from .image_stores import hold_member_image
+from .second_names import hold_member_image
 
 SECONDS = 60.0
 # A server whose data is kept writes all of it before it ends.

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from typing import List, NamedTuple, Optional
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources import images
-from osvc_ha.cluster.images import OWN_NAMES, Image, strip_algorithm
+from osvc_ha.cluster.images import Image, strip_algorithm
 from osvc_ha.host import Host
-from osvc_ha.machine.engine.client import Engine
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.peers import OtherRelease, Overdue, Peer, Unreached, answerable
 
 SECONDS = 120.0
 COPY_SECONDS = 3600.0
-# The containerd store deletes an image when a build takes its last name, even under a running container. So these get a second name.
-RUNNING_NAME = f"{OWN_NAMES}running"
-MEMBER_NAME = f"{OWN_NAMES}store"
 
 
 class Running(NamedTuple):
@@ -137,36 +133,3 @@ def _note_ids(host: Host, ids: List[str]) -> None:
 def open_store(engine: str, node: str, local: str, host: Host) -> ImageStore:
     """Return the images of a node. local: the name of this one."""
     return ImageStore(engine, Peer(node, node == local, host, SECONDS))
-
-
-def uses_containerd(engine: Engine) -> bool:
-    """Is this Docker's containerd store? False if the engine does not say."""
-    with suppress(EngineError):
-        return engine.read_setup().uses_containerd
-    return False
-
-
-def keep_image(engine: Engine, image_id: str, repository: str) -> str:
-    """Give an image a second name, and return it. repository: RUNNING_NAME or MEMBER_NAME.
-
-    It is for the containerd store only. In the classic one, `image prune --all` may leave that name in place of the first.
-    """
-    name = spell_second_name(image_id, repository)
-    engine.name_image(image_id, name)
-    return name
-
-
-def spell_second_name(image_id: str, repository: str) -> str:
-    """Return the name that ``keep_image`` gives."""
-    return f"{repository}:{strip_algorithm(image_id)[:12]}"
-
-
-def hold_member_image(engine: str, reference: str, host: Host) -> str:
-    """Return the word with which a store's member is started.
-
-    In the containerd store that is a name, because `image prune --all` deletes the image of a container that was started by its id.
-    """
-    own = open_engine(engine, host, SECONDS)
-    if uses_containerd(own) and (found := images.find_image(engine, reference, host)):
-        return keep_image(own, found.id, MEMBER_NAME)
-    return images.translate_reference(engine, reference, host)

@@ -24,7 +24,8 @@ from osvc_ha.machine.engine.client import Engine
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.values import DOCKER, PODMAN
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, SECONDS, ImageStore, open_store, spell_second_name, uses_containerd
+from osvc_ha.plugins.image_stores import SECONDS, ImageStore, open_store
+from osvc_ha.plugins.second_names import MEMBER_NAME, RUNNING_NAME, spell_second_name, uses_containerd
 
 from .image_copies import Wanted, supply_image
 

@@ -13,7 +13,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.containers import ask_version
-from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, keep_image, open_store, uses_containerd
+from osvc_ha.plugins.image_stores import ImageStore, open_store
+from osvc_ha.plugins.second_names import MEMBER_NAME, RUNNING_NAME, keep_image, uses_containerd
 
 from .image_copies import Wanted, supply_image
 

@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
-from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.containers import is_running, ports_bound
 from osvc_ha.cluster.label_sources import is_ours
 from osvc_ha.cluster.listeners import Problem
@@ -78,13 +77,3 @@ class Engines:
                 # It was removed after it was listed.
                 return entry
         return {**entry, "Ports": self._bound[key]}
-
-
-def command_of(engine: str, host: Host) -> Tuple[str, ...]:
-    """Going: use agents/engines.py."""
-    return open_engine(engine, host)._program
-
-
-def inspect(engine: str, kind: str, name: str, host: Host) -> Any:
-    """Going: use agents/engines.py."""
-    return open_engine(engine, host)._find(kind, name, dict) or {}

@@ -22,10 +22,11 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources import images as image_sources
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import ContainerDetails
-from osvc_ha.machine.peers import OtherRelease
+from osvc_ha.machine.peers import OtherRelease, Peer
+from osvc_ha.node.hosts import JobHost
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.containers import find_image_trouble
-from osvc_ha.plugins.image_stores import hold_member_image
+from osvc_ha.plugins.second_names import hold_member_image
 from osvc_ha.project.apply import adopting, recording, versions
 from osvc_ha.project.backup import points, staging
 from osvc_ha.project.records import Image
@@ -79,6 +80,15 @@ class Nodes:
         self.engines = engines
         self.folder = folder
         self._monkeypatch = monkeypatch
+        self._send_request = Peer._send_request
+        # A Python for each request would take most of the tests' time.
+        monkeypatch.setattr(Peer, "_send_request", lambda peer, function, arguments: function(self._open_host(peer.node), **arguments))
+
+    def _open_host(self, node):
+        return JobHost({**os.environ, "DOCKER_HOST": (self.folder / node).read_text()})
+
+    def send_real_requests(self):
+        self._monkeypatch.setattr(Peer, "_send_request", self._send_request)
 
     def enter(self, node, alive=("n1", "n2")):
         """Return the orders of a command on that node."""
@@ -141,6 +151,7 @@ def nodes(engines, tmp_path, monkeypatch):
 @BOTH_WAYS
 def test_a_member_starts_by_the_id_of_the_other_store(nodes, home, other):
     """It would say that this node lacks the image, however often that is copied."""
+    nodes.send_real_requests()
     recorded = nodes.build(home, 1)
     images.copy_image("docker", recorded, [other], nodes.enter(home), is_for_store=True)
     host = nodes.enter(other).host
@@ -277,9 +288,10 @@ def test_a_store_of_an_earlier_release_gets_its_image_on_the_other_store(nodes, 
 
 def test_a_standby_pulls_nothing_while_a_node_of_the_last_release_may_have_the_image(nodes):
     """The registry may have another version under that name. The copy is made once that node is upgraded."""
+    nodes.send_real_requests()
     nodes.build("n1", 1)
     (nodes.folder / "answer").write_text(OF_LAST_RELEASE)
-    with pytest.raises(OtherRelease, match="n1: has an earlier release"):
+    with pytest.raises(OtherRelease, match="n1: .*earlier release"):
         nodes.restore("n2", NAME)
     (nodes.folder / "answer").write_text(ANSWER)
     nodes.restore("n2", NAME)

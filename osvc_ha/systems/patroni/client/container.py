@@ -16,7 +16,7 @@ from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import PATH, give, own_folder
 from osvc_ha.machine.psql import VARIABLES
 from osvc_ha.plugins import containers
-from osvc_ha.plugins.image_stores import hold_member_image
+from osvc_ha.plugins.second_names import hold_member_image
 from osvc_ha.systems.patroni.config import DATA, HOME, LOG, SCRIPTS, YML, Config
 from osvc_ha.systems.patroni.state.image import Image
 from osvc_ha.systems.patroni.state.rendering import pgbackrest_variables
