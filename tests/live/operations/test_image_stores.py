@@ -80,15 +80,15 @@ class Nodes:
         self.engines = engines
         self.folder = folder
         self._monkeypatch = monkeypatch
-        self._send_request = Peer._send_request
+        self._ask = Peer.ask
         # A Python for each request would take most of the tests' time.
-        monkeypatch.setattr(Peer, "_send_request", lambda peer, function, arguments: function(self._open_host(peer.node), **arguments))
+        monkeypatch.setattr(Peer, "ask", lambda peer, function, *arguments: function(self._open_host(peer.node), *arguments))
 
     def _open_host(self, node):
         return JobHost({**os.environ, "DOCKER_HOST": (self.folder / node).read_text()})
 
     def send_real_requests(self):
-        self._monkeypatch.setattr(Peer, "_send_request", self._send_request)
+        self._monkeypatch.setattr(Peer, "ask", self._ask)
 
     def enter(self, node, alive=("n1", "n2")):
         """Return the orders of a command on that node."""
