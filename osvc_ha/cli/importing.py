@@ -44,7 +44,7 @@ from osvc_ha.project.translate import network, proxy
 from osvc_ha.project.translate.containers import Mount
 from osvc_ha.project.translate.earlier_imports import refuse_earlier_import
 from osvc_ha.project.translate.own_image import AdoptedStore
-from osvc_ha.project.translate.project import SPAN, Choices, allowed
+from osvc_ha.project.translate.project import SPAN, Choices, make_allowed_name
 from osvc_ha.project.translate.services import REPORT, Import, deployed, imported, refuse_deploy
 from osvc_ha.project.translate.summary import count_fates, summarise
 
@@ -186,7 +186,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     """
     host = Host()
     path = full_path(service)
-    name = allowed(Path(source).name)
+    name = make_allowed_name(Path(source).name)
     if not (way == folders.AUTO or folders.WAY.fullmatch(way)) or not PATH.match(path):
         raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, copies, snapshots or a size such as drbd:10G")
     if not Mount("bind", source, "", True).is_data:
@@ -278,12 +278,12 @@ def convert_project(choices: Choices, folder: Path, cluster: Optional[Cluster], 
     home = choices.home or (cluster.local if cluster else local_name())
     if agent not in AGENTS:
         raise ConfigError("no agent answers here; add --agent 2.1 or --agent 3")
-    if choices.namespace and allowed(choices.namespace) != choices.namespace:
-        raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {allowed(choices.namespace)}")
+    if choices.namespace and make_allowed_name(choices.namespace) != choices.namespace:
+        raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {make_allowed_name(choices.namespace)}")
     files = list_files(choices, folder)
     project = reading.read_project(files, choices.profile, host)
     project = project._replace(routes=list_routes(host)) if cluster else project
-    choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
+    choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or make_allowed_name(project.name))
     cluster = cluster or _make_up_cluster(home)
     refuse_earlier_import(choices.namespace, choices, deployed(project, choices, cluster).values())
     # Compose has checked what it prints, and nobody has checked a file.

@@ -31,7 +31,7 @@ from osvc_ha.project.backup import points, repositories, staging
 from osvc_ha.project.backup.settings import Settings, choose_nodes, find_settings, schedule_backups, store_settings
 from osvc_ha.project.records import Record, find_record
 from osvc_ha.project.translate import renaming
-from osvc_ha.project.translate.project import SPAN, allowed
+from osvc_ha.project.translate.project import SPAN, make_allowed_name
 
 OWN = ("repository", "credentials", "password_file", "point", "name", "directory")
 SHARED = ("here", "seconds", "yes")
@@ -57,7 +57,7 @@ def restore(
     name = name or project
     cluster = orders.read()
     stored = find_settings(project, orders.host)
-    if name != allowed(name) or (name != project and name in list_projects(cluster)):
+    if name != make_allowed_name(name) or (name != project and name in list_projects(cluster)):
         raise UnsafePlan(f"--as {name}: is taken, or is no name of lower-case letters, digits and -; choose another")
     if not (stored or way["password_file"]):
         raise ConfigError(f"this cluster knows no backup of {project}; add --repository URL and --password-file FILE")
@@ -147,7 +147,8 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
             lines += (
                 f"{left.node} keeps what it had in {aside}, {spell_size(left.size)}" for left in removal.measure_data([aside], orders)
             )
-            orders.host.sleep(PURGE_MEMORY * (orders.agent == "2.1"))
+            if orders.agent == "2.1":
+                orders.host.sleep(PURGE_MEMORY)
         staging.name_images(record, orders)
         of_nodes = {place: path for place, path in staged.paths.items() if place.node}
         others = {place: path for place, path in staged.paths.items() if not place.node}

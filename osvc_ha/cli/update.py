@@ -176,7 +176,7 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     ]
     lines += (f"! {node} is down, and keeps the newer image; repeat the deploy later" for node in cluster.nodes.keys() - {*cluster.alive()})
     if not yes:
-        return _show_preview(lines, project * (PROJECT in first.env), backup, form)
+        return _show_preview(lines, project if PROJECT in first.env else "", backup, form)
     _back_up(project, backup, orders)
     is_whole = PROJECT in first.env and versions == _find_last_update(list_imported(project, cluster), orders)
     _roll_back(versions, orders)

@@ -265,6 +265,56 @@ def test_names_say_what_is_inside() -> None:
     assert broken(SOURCES, lambda path: {part.removesuffix(".py") for part in path.relative_to(TREE).parts} & FORBIDDEN_NAMES) == {}
 
 
+def is_condition(node: ast.AST | None) -> bool:
+    """Is this a truth value, by its form or by its name?"""
+    if isinstance(node, ast.Call):
+        return ast.unparse(node.func) in ("bool", "any", "all", "isinstance") or is_condition(node.func)
+    if isinstance(node, ast.BoolOp):
+        return any(map(is_condition, node.values))
+    if isinstance(node, ast.UnaryOp):
+        return isinstance(node.op, ast.Not)
+    if isinstance(node, (ast.Name, ast.Attribute)):
+        name = node.id if isinstance(node, ast.Name) else node.attr
+        return name.lstrip("_").startswith(("is_", "has_"))
+    return isinstance(node, ast.Compare)
+
+
+def uses_condition_as_number(node: ast.AST) -> bool:
+    """Is this such as ``text * (a == b)``, ``words[is_first:]`` or ``count += not error``?"""
+    if isinstance(node, ast.BinOp) and isinstance(node.op, (ast.Mult, ast.Add, ast.Sub)):
+        return is_condition(node.left) or is_condition(node.right)
+    if isinstance(node, ast.AugAssign) and isinstance(node.op, (ast.Mult, ast.Add, ast.Sub)):
+        return is_condition(node.value)
+    if isinstance(node, ast.Slice):
+        return is_condition(node.lower) or is_condition(node.upper)
+    return isinstance(node, ast.Subscript) and is_condition(node.slice)
+
+
+def packs_assignments(node: ast.AST) -> bool:
+    """Is this such as ``a, b = x, y``? A swap needs that form, and so does a value with a star."""
+    if not (isinstance(node, ast.Assign) and isinstance(node.value, ast.Tuple)):
+        return False
+    values = sorted(map(ast.unparse, node.value.elts))
+    if any(value.startswith("*") for value in values):
+        return False
+    return any(isinstance(target, ast.Tuple) and sorted(map(ast.unparse, target.elts)) != values for target in node.targets)
+
+
+@pytest.mark.parametrize(
+    ("is_dense", "dense", "plain"),
+    [
+        (uses_condition_as_number, "'s' * (count != 1)", "'s' if count != 1 else ''"),
+        (packs_assignments, "a, b = 1, 2", "a, b = b, a"),
+    ],
+    ids=["a condition is no number", "one assignment a line"],
+)
+def test_the_source_is_written_plainly(is_dense: Callable[[ast.AST], bool], dense: str, plain: str) -> None:
+    """A reader sees each branch as a condition, and each assignment by itself."""
+    assert any(map(is_dense, ast.walk(ast.parse(dense))))
+    assert not any(map(is_dense, ast.walk(ast.parse(plain))))
+    assert broken(SOURCES, lambda path: [ast.unparse(node) for node in ast.walk(parsed(path)) if is_dense(node)]) == {}
+
+
 def test_every_test_states_what_a_user_would_notice() -> None:
     """A test that cannot be said in a sentence tests nothing in particular."""
 

@@ -32,7 +32,7 @@ class Body(Protocol):
         """End all parts, as a crash does."""
 
     def hang(self, home: Path, beside: Path) -> ContextManager[None]:
-        """While it lasts, the programs do not answer."""
+        """Keep the programs from answering, for as long as the context lasts."""
 
 
 @dataclass(frozen=True)
@@ -86,7 +86,7 @@ class Mounts:
             subprocess.run(["umount", "-i", "-c", part.partition(" ")[2]], capture_output=True, timeout=UMOUNT_SECONDS, check=False)
 
     def hang(self, home: Path, beside: Path) -> ContextManager[None]:
-        """A local folder or disk does not hang."""
+        """Raise Failed: a local folder or disk does not hang."""
         raise Failed("a mount that can hang", "this one cannot")
 
 

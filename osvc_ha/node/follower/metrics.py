@@ -160,7 +160,7 @@ def _serve_metrics(port: int, page: Callable[[str], str], stack: ExitStack) -> N
                 super().handle()
 
         def log_message(self, *_: Any) -> None:
-            """A scrape is no news."""
+            """Log nothing: a scrape is no news."""
 
     class Server(TCPServer):
         allow_reuse_address = True

@@ -101,7 +101,7 @@ def collect_command(target: Target, node: str, **changed: Any) -> Dict[str, Any]
 
 
 def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optional[int]) -> subprocess.CompletedProcess[str]:
-    """The other node keeps the time limit, and ssh notices when that node dies."""
+    """Run the current command on a node. The other node keeps the time limit, and ssh notices when that node dies."""
     ctx = click.get_current_context()
     values = {**ctx.params, **changed}
     file = Path(values[UPLOAD]).absolute() if values.get(UPLOAD) else None
@@ -123,7 +123,8 @@ def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optio
 def _spell_arguments(command: click.Command, values: Mapping[str, Any]) -> Iterator[str]:
     for parameter in command.params:
         given = None if parameter.name in LOCAL else values.get(parameter.name or "")
-        for value in given if isinstance(given, tuple) else (given,):
+        several = given if isinstance(given, tuple) else (given,)
+        for value in several:
             if value is True:
                 yield parameter.opts[0]
             elif value:

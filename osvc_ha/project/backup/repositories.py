@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Dict, List, NamedTuple, Tuple, TypeVar, Union
+from typing import Dict, List, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.orders import Orders
@@ -78,14 +78,19 @@ def open_repositories(repositories: Sequence[Repository], orders: Orders) -> Tup
 
 def begin_repository(opened: Opened) -> None:
     """Make a repository that does not exist yet."""
+    if opened.snapshots:
+        return
     try:
-        opened.snapshots or opened.restic.list_snapshots()
+        opened.restic.list_snapshots()
     except Missing:
         opened.restic.run("init", seconds=OPEN_SECONDS)
 
 
 def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], orders: Orders) -> T:
-    """Each call of restic spends half a second on its key, so the locks are read only when one is in the way."""
+    """Do some work, and again without dead locks if it meets a lock.
+
+    Each call of restic spends half a second on its key, so the locks are read only when one is in the way.
+    """
     try:
         return work()
     except ApplyError as error:
@@ -97,18 +102,23 @@ def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], o
 
 
 def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
-    """restic itself waits half an hour for the lock of another machine. The lock of a machine outside of the cluster stays."""
+    """Remove the locks if all their processes have ended.
+
+    restic itself waits half an hour for the lock of another machine. The lock of a machine outside of the cluster stays.
+    """
     cluster = orders.read()
     locks = restic.list_locks()
     nodes = {node.partition(".")[0].lower(): node for node in cluster.nodes}
 
     def is_dead(machine: str, pid: int) -> bool:
-        if (node := nodes.get(machine.partition(".")[0].lower())) is None:
+        node = nodes.get(machine.partition(".")[0].lower())
+        if node is None:
             return False
         return node not in cluster.alive() or orders.attempt(["grep", "-qs", "^restic", f"/proc/{int(pid)}/comm"], node).code in (1, 2)
 
     if locks:
-        restic.run("unlock", *(["--remove-all"] if all(is_dead(*lock) for lock in locks) else []), seconds=OPEN_SECONDS)
+        options = ["--remove-all"] if all(is_dead(*lock) for lock in locks) else []
+        restic.run("unlock", *options, seconds=OPEN_SECONDS)
 
 
 def take_point(project: str, name: str, record: Record, settings: Settings, orders: Orders) -> Taken:
@@ -127,7 +137,9 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     manifest = Manifest(record, gathered.parts, settings)
     size = sum(part["bytes"] for part in gathered.parts.values())
     number = reserve_number(project, (first, *others), orders.host)
-    tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *([(points.LACKS, len(lacking))] if lacking else [])]
+    tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size)]
+    if lacking:
+        tags.append((points.LACKS, len(lacking)))
     tags += ((points.IMAGE, points.name_image(image.id)) for image in own)
     options = f"--host={points.MANIFEST}", "--stdin", f"--stdin-filename={MANIFEST_FILE}", *(f"--tag={key}={value}" for key, value in tags)
     first.restic.run("backup", "--quiet", *options, text=dump_manifest(manifest))
@@ -149,7 +161,7 @@ def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
 
 
 def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], List[str]]:
-    """What stays on a lost node must not keep the rest from being saved."""
+    """Return the node that has each place, and why others have none. What stays on a lost node must not keep the rest from being saved."""
     holders = {}
     lacking = []
     for place in record.places:
@@ -163,9 +175,12 @@ def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], Lis
 
 
 def _refuse_moves(holders: Dict[Place, str], record: Record, orders: Orders) -> None:
-    """A node that has lost a service has older files than its stores."""
+    """Raise ApplyError if a service has moved. A node that has lost a service has older files than its stores."""
     for place, node in holders.items():
-        if place.is_written and not place.system and (now := find_holder(place, record, orders)) != node:
+        if not place.is_written or place.system:
+            continue
+        now = find_holder(place, record, orders)
+        if now != node:
             raise ApplyError(f"{place.service} has moved from {node} to {now} during the backup; repeat this command")
 
 
@@ -190,7 +205,7 @@ def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Or
         except HaError as error:
             failures.append(str(error))
 
-    def remove_outdated(number: int) -> str:
+    def remove_outdated(number: int) -> Optional[str]:
         opened = having[number]
         snapshots = opened.snapshots if opened is first else [*opened.snapshots, *newest]
         try:
@@ -198,14 +213,14 @@ def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Or
                 _despite_dead_locks(partial(opened.restic.run, "forget", "--quiet", "--prune", *ids), (opened,), orders)
         except HaError as error:
             return str(error)
-        return ""
+        return None
 
     failures += filter(None, of_each(remove_outdated, range(len(having))).values())
     return sorted(opened.restic.name for opened in having), failures
 
 
 def _copy_snapshots(source: Repository, target: Repository, snapshots: Sequence[Snapshot], orders: Orders) -> None:
-    """restic has one set of options for ssh, so the node with the source makes the copy."""
+    """Copy snapshots to another repository. restic has one set of options for ssh, so the node with the source makes the copy."""
     argv = spell_command(source.url.removeprefix(ON_NODE), orders.local, (PART, "copy", *(one.id for one in snapshots)))
     if (done := orders.host.run(argv, SECONDS, write_way(target))).code:
         raise ApplyError(done.words.splitlines()[-1].removeprefix("osvc-ha: "))
@@ -227,7 +242,8 @@ def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Ope
     if not found:
         where = " and ".join(one.restic.name for one in opened)
         remedy = f"`osvc-ha backup {project} --list` shows the backups" if name else f"take one: `osvc-ha backup {project}`"
-        raise ConfigError(f"{where}: no backup{name and f' {name}'} of {project} is there; {remedy}")
+        wanted = f"backup {name}" if name else "backup"
+        raise ConfigError(f"{where}: no {wanted} of {project} is there; {remedy}")
     return max(found, key=lambda pair: pair[1].number)
 
 

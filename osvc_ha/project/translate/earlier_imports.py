@@ -20,8 +20,9 @@ STEPS = 'follow docs/upgrade.md, "Earlier imports"'
 def refuse_earlier_import(name: str, choices: Choices, services: Collection[Object]) -> None:
     """Raise UnsafePlan for a project of an earlier design, by its folder or by its deployed services. `--networks span` ends the first."""
     local = [service for service in services if not find_network(service) and not has_table(service)]
-    for binding in (binding for service in local for binding in bindings_of(service)[0] if binding.login):
-        raise UnsafePlan(f"{name} has its current data in {binding.store}, which runs the nodes' packages; {STEPS}")
+    stores = [binding.store for service in local for binding in bindings_of(service)[0] if binding.login]
+    if stores:
+        raise UnsafePlan(f"{name} has its current data in {stores[0]}, which runs the nodes' packages; {STEPS}")
     is_local = bool(services) and not any(map(has_table, services))
     if choices.networks != SPAN and (choices.networks or choices.services or is_local):
         raise UnsafePlan(f"{name} was imported with a network for each service, and Compose's volumes may have stale data; {STEPS}")

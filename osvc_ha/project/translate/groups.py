@@ -18,7 +18,7 @@ from osvc_ha.planner.store_kind import StoreKind
 from . import own_image
 from .containers import COMPLETES, Container, describe_containers
 from .own_image import AdoptedStore
-from .project import KEPT, REFUSED, Choices, Entry, Kept, Project, allowed, digest
+from .project import KEPT, REFUSED, Choices, Entry, Kept, Project, digest, make_allowed_name
 
 # The name of the service that has the project's networks.
 NETWORK = "network"
@@ -87,8 +87,8 @@ def form_groups(
             containers[first].calls.update(name for name in others if name in containers)
     names = {}
     taken = {NETWORK}
-    for name in sorted(containers, key=lambda name: allowed(name) != name):
-        names[name] = allowed(name, taken)
+    for name in sorted(containers, key=lambda name: make_allowed_name(name) != name):
+        names[name] = make_allowed_name(name, taken)
         taken.add(names[name])
     replaced = _adopt_stores(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
@@ -119,7 +119,7 @@ def form_groups(
     for source, (user, *_) in users.items():
         short = source.removeprefix(f"{project.directory}/")
         plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
-        group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
+        group_of[user].folders[source] = short if plain else f"{make_allowed_name(PurePath(source).name)}-{digest(short)}"
     for group in groups:
         needed = {name for one in group.containers for name in one.needs if one.conditions.get(name) != COMPLETES}
         group.needs = [other for other in groups if other is not group and any(one.name in needed for one in other.containers)]

@@ -11,7 +11,7 @@ from typing import Dict, Optional, Set
 from osvc_ha.cluster.host_names import ID_LENGTH, KEYWORD, read_host_names
 from osvc_ha.cluster.types import Object
 
-from .project import allowed, digest
+from .project import digest, make_allowed_name
 from .services import Import
 
 
@@ -31,7 +31,7 @@ def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[st
             keywords = {KEYWORD: host_name}
             if group.everywhere:
                 # Monitors tell the nodes apart by it.
-                keywords = {KEYWORD: f"{allowed(container.name)}-{{nodename}}", f"{KEYWORD}@{result.choices.home}": host_name}
+                keywords = {KEYWORD: f"{make_allowed_name(container.name)}-{{nodename}}", f"{KEYWORD}@{result.choices.home}": host_name}
             if name not in found or group.everywhere != (len(found[name]) > 1):
                 found[name] = keywords
     return found

@@ -32,7 +32,7 @@ from osvc_ha.planner.errors import ConfigError
 from .containers import Container
 from .groups import NETWORK, Group
 from .own_image import AdoptedStore
-from .project import Choices, Project, allowed, digest
+from .project import Choices, Project, digest, make_allowed_name
 from .secrets import hide_secrets, list_secrets
 from .ties import is_forwarded
 
@@ -122,8 +122,10 @@ def plan_network(
     if proxy:
         places.append((*proxy, NODE, False))
     keys = {store.container.name: store.name for store in stores}
-    for name in sorted({container.name for container, *_ in places} - keys.keys(), key=lambda name: (allowed(name) != name, name)):
-        keys[name] = allowed(name, keys.values())
+    for name in sorted(
+        {container.name for container, *_ in places} - keys.keys(), key=lambda name: (make_allowed_name(name) != name, name)
+    ):
+        keys[name] = make_allowed_name(name, keys.values())
     members = {}
     spare = {kind: iter(_list_free_numbers(kind, earlier)) for kind in NUMBERS}
     for container, service, kind, moves in sorted(places, key=lambda place: place[0].name):

@@ -15,7 +15,7 @@ from osvc_ha.planner.errors import ConfigError
 
 from .containers import Container, Mount, is_within
 from .groups import Group
-from .project import KEPT, REFUSED, Choices, Entry, Project, allowed, digest, name_some
+from .project import KEPT, REFUSED, Choices, Entry, Project, digest, make_allowed_name, name_some
 from .ties import Tie, is_unshared, list_ties
 
 # Where servers keep files that copies would damage.
@@ -176,7 +176,7 @@ def _list_carried(group: Group, project: Project) -> Iterator[Tuple[str, str]]:
     for container in group.containers:
         for source in (mount.source for mount in container.mounts if is_unshared(mount, container)):
             if is_within(source, project.directory) and not group.find_folder(source):
-                yield source, f"{allowed(PurePath(source).name)}-{digest(source.removeprefix(project.directory))}"
+                yield source, f"{make_allowed_name(PurePath(source).name)}-{digest(source.removeprefix(project.directory))}"
 
 
 def note_unseen_folders(groups: Sequence[Group], moved: Sequence[Container], report: List[Entry]) -> None:

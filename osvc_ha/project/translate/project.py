@@ -161,7 +161,7 @@ def digest(text: str, length: int = 6) -> str:
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:length]
 
 
-def allowed(name: str, taken: Collection[str] = ()) -> str:
+def make_allowed_name(name: str, taken: Collection[str] = ()) -> str:
     """Return a name that both agents allow."""
     plain = re.sub("[^a-z0-9]+", "-", name.lower()).strip("-")
     if not plain[:1].isalpha() or RESERVED.fullmatch(plain):

@@ -221,7 +221,8 @@ class _Draft:
 
     def _place_entry_points(self) -> Iterator[Tuple[str, str]]:
         """Yield each entry point with its address on the node. One that was not published stays closed to clients."""
-        given = {match[1]: value for name, value in self._static.items() if (match := ADDRESS.match(name)) and match[1] != "traefik"}
+        settings = ((ADDRESS.match(name), value) for name, value in self._static.items())
+        given = {match[1]: value for match, value in settings if match and match[1] != "traefik"}
         published = {(str(port["target"]), port["protocol"]): port for port in self._keys.take("ports", "every node has them") or ()}
         for name, address in (given or {"http": ":80"}).items():
             match = re.fullmatch(r"(.*):(\d+)(?:/(tcp|udp))?", address.lower())

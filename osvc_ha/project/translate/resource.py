@@ -336,7 +336,8 @@ class Resource:
                 for name, each in value.items():
                     self._add_option(flag, f"{name}={each}", key, self._secrets.is_filled_in(each))
             elif value is not None:
-                for each in value if isinstance(value, list) else [value]:
+                several = value if isinstance(value, list) else [value]
+                for each in several:
                     self._add_option(flag, each)
         for key, _, keyword in (word.partition(":") for word in KEYWORDS.split()):
             if value := keys.take(key):

@@ -28,7 +28,7 @@ from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_netw
 from .network import TEMPLATE as NETWORK_TEMPLATE
 from .own_image import AdoptedStore, choose_adopted
 from .placement import find_databases, note_unseen_folders, place_group
-from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, allowed, digest
+from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, digest, make_allowed_name
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, find_secrets, hide_secrets, list_secrets
@@ -97,7 +97,7 @@ class Import(NamedTuple):
 
     def files(self) -> Dict[str, str]:
         """Return the files for git. A sec object has only the names of its keys there."""
-        keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
+        keys = (f"{entry.verdict:8}{entry.key}{': ' if entry.how else ''}{entry.how}" for entry in self.report)
         found = {REPORT: "\n".join((*self.places(), "", *keys, ""))}
         for shared in (one for one in (self.network, self.proxy) if one):
             found[f"{shared.path.partition('/')[2]}.conf"] = HEAD + text_of(shared.public, self.choices.agent)
@@ -245,7 +245,7 @@ def _take_proxy(
         return None
     try:
         others = [container for container in containers.values() if container.name != name]
-        path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
+        path = f"{choices.namespace}/svc/{make_allowed_name(name, {make_allowed_name(container.name) for container in others})}"
         resolver = Table(choose_subnet(project, choices, cluster)).resolver
         is_kept = any(name in _list_containers(service) for service in deployed(project, choices, cluster).values())
         if not choices.proxy and is_kept:
@@ -346,7 +346,8 @@ def _write_service(draft: Draft, folder: Sections, app: Sections, known: set[str
 
 def _list_strings(value: object) -> Iterator[str]:
     if isinstance(value, (dict, list)):
-        for member in value.values() if isinstance(value, dict) else value:
+        members = value.values() if isinstance(value, dict) else value
+        for member in members:
             yield from _list_strings(member)
     else:
         yield str(value)
@@ -410,7 +411,7 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
         if path in cluster.objects and not cluster.objects[path].env.get("image"):
             raise UnsafePlan(f"{path} exists, and runs the nodes' packages; remove it if it has no data, or else {STEPS}")
     holders = {name: group for group in groups for name in group.folders.values()}
-    containers = {allowed(container.name) for group in groups for container in group.containers}
+    containers = {make_allowed_name(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"
     for path, service in earlier.items():
         if FOLDERS in service.env and not way_of(service.config):

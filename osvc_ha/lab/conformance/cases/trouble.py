@@ -91,7 +91,9 @@ def spoiled_files_while_running(bench: Bench) -> None:
         file = bench.home / name
         # Without its mark a resource is down, which `program_dies` tries.
         ways = ("removed", "garbage") if name in subject.owned and subject.body != Mark(name) else ("garbage",)
-        for how in ways[:1] if bench.runner.slow else ways:
+        if bench.runner.slow:
+            ways = ways[:1]
+        for how in ways:
             bench.bring_up()
             with _spoil_file(file, how) as spoilt:
                 bench.expect("up", *UNSURE, when=f"while it runs with {spoilt}")
