@@ -185,7 +185,8 @@ def test_stores_from_packages_go_back_to_the_images_with_their_current_data(lab)
     for line in today:
         type_line(lab, line)
     assert_words(lab, "all", "+imported", ["first", "upgraded", "composed", "imported"])
-    assert all(lab.cluster("n1").object(f"shop/svc/{name}").env["image"] for name in ("db", "redis", "mongo"))
+    running = type_line(lab, "docker ps --format {{.Names}}")
+    assert all(f"osvc_ha.shop.{name}." in running for name in ("db", "redis", "mongo"))
     kept = type_line(lab, "find /var/lib/osvc_ha/removed -name upgraded -o -name PG_VERSION -o -name WiredTiger -o -name 'appendonly*'")
     assert all(name in kept for name in ("upgraded", "PG_VERSION", "WiredTiger", "appendonly"))
 
