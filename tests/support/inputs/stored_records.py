@@ -176,7 +176,10 @@ def check_version(folder, writes):
         "shop/svc/web", {"env": {"a": "1"}}, {"shop/sec/web": {"KEY": PASSWORD}}, {"web": "sha256:2"}, {"n1": ["c"]}, 5
     )
     if writes:
+        # No node is there to keep the images.
         versions._keep_images = lambda *_: None
+        orders.attempt = print
+        orders.read = lambda: SimpleNamespace(alive=tuple)
         versions.keep_versions([version], orders, SimpleNamespace(note=lambda undo: None))
     assert versions.find_earlier(version.path, HOST)[:6] == version[:6]
 
