@@ -136,8 +136,11 @@ class Docker(Engine):
         """Yield a connection for one call, and turn the SDK's errors into ours. An interruption of the command waits for the call."""
         # Not at the top, because the import takes longer than most commands that load this module.
         import docker
+        import docker.auth
         import requests
 
+        # The SDK fails on logins that the program accepts, such as an empty one. It has no option against reading them, and we need none.
+        docker.auth.load_config = lambda *_, **__: docker.auth.AuthConfig({})
         seconds = math.ceil(seconds or self._seconds)
         self.host.sleep(0)
         try:

@@ -84,6 +84,13 @@ def test_an_engine_that_is_down_is_not_one_without_containers(open_engine, monke
         open_engine().list_containers()
 
 
+def test_a_login_in_a_credential_helper_disturbs_no_call(open_engine, monkeypatch, tmp_path):
+    """`docker login` may leave an empty entry for it."""
+    (tmp_path / "config.json").write_text('{"auths": {"registry.example.com": {"auth": ""}}, "credsStore": "absent"}')
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    assert open_engine().list_containers() == []
+
+
 def test_a_call_of_an_engine_that_hangs_ends_at_its_deadline(open_engine, daemon):
     """The kernel still takes its connections."""
     pid = int(Path(daemon.program).with_name("pid").read_text())
