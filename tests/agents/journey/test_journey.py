@@ -17,7 +17,7 @@ from tests.support.calls.pasted import NODES
 from tests.support.clusters.boot_lab import BEYOND, BootLab
 from tests.support.sites import wordpress_site
 from tests.support.sites.gitea_site import HOME
-from tests.support.sites.journey import MOVE, PREPARE, TRIAL, attempt, begin, damaged, tell, why_not
+from tests.support.sites.journey import MOVE, PREPARE, TRIAL, attempt, await_copies, begin, damaged, tell, why_not
 
 pytestmark = pytest.mark.timeout(1500)
 GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"
@@ -219,11 +219,6 @@ def assert_ssh_only_by_the_listener(lab, witness):
     for node in lab.alive():
         lab.wait(f"ssh through {node}", lambda node=node: lab.user.read_greeting(node, 222).startswith(b"SSH-"))
     assert lab.user.read_greeting(home, int(service.env["osvc.l4.port222.target_port"])) == b""
-
-
-def await_copies(lab, node, folder="gitea.server"):
-    now, reports = time.monotonic(), list(lab.file(node, f"/run/osvc_ha/folders/{folder}").glob("*.report"))
-    lab.wait("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports))
 
 
 @pytest.mark.parametrize("lost", NODES)

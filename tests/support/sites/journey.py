@@ -1,5 +1,6 @@
 """What the journeys share: Gitea under Compose on nodes that boot, with its import prepared by the manual's commands."""
 
+import json
 import os
 import time
 from contextlib import contextmanager
@@ -50,6 +51,14 @@ def attempt(lab, line, node="n1"):
     done = lab.machines.run(node, ["sh", "-c", f"cd {HOME} 2>/dev/null; exec 2>&1; {line}"], 900)
     tell(f"{line}: exit code {done.code}\n{done.out}")
     return done
+
+
+def await_copies(lab, node, folder="gitea.server"):
+    """Wait until both standbys have what the folder has now."""
+    now = time.monotonic()
+    reports = list(lab.file(node, f"/run/osvc_ha/folders/{folder}").glob("*.report"))
+    assert reports, f"{node} sends no {folder}"
+    lab.wait("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports))
 
 
 @contextmanager

@@ -1,0 +1,128 @@
+"""The last release sets up a cluster and imports Gitea. Its nodes are then upgraded one by one, while a user commits.
+
+Each test begins where the last has ended.
+"""
+
+import itertools
+import json
+import threading
+import time
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from tests.support.calls.pasted import NODES, lines
+from tests.support.clusters.boot_lab import BootLab
+from tests.support.inputs.released import PREVIOUS_RELEASE
+from tests.support.sites.gitea_site import USER, encode
+from tests.support.sites.journey import MOVE, attempt, await_copies, begin, tell, why_not
+
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.only_on("3")]
+GITEA = "gitea/svc/server"
+SCHEDULE, BACKUP, *_ = lines("second-day", "Backups")
+RESTORE, *_ = lines("second-day", "Restore")
+CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
+
+
+def run(lab, line, node="n1"):
+    done = attempt(lab, line, node)
+    assert done.code == 0
+    return done.out
+
+
+def import_gitea(lab):
+    begin(lab)
+    for line in (MOVE, SCHEDULE, BACKUP):
+        run(lab, line)
+    lab.committed = []
+
+
+@pytest.fixture
+def lab(agent, bench):
+    if why := why_not():
+        pytest.skip(why)
+    return bench.take("upgrade", lambda: BootLab(agent, "13", release=PREVIOUS_RELEASE), import_gitea)
+
+
+@contextmanager
+def committing(lab):
+    """Add a file through each node in turn. lab.committed gets those that Gitea confirms."""
+    over = threading.Event()
+
+    def commit():
+        for number, node in enumerate(itertools.cycle(NODES)):
+            if over.wait(1.0):
+                return
+            name = f"during-{number}"
+            with suppress(AssertionError):
+                lab.user.call(node, f"/repos/{USER}/notes/contents/{name}", content=encode(name))
+                lab.committed.append(name)
+
+    thread = threading.Thread(target=commit)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
+def await_commits(lab):
+    due = len(lab.committed) + len(NODES)
+    lab.wait("further commits", lambda: len(lab.committed) >= due)
+
+
+def list_files(lab, node):
+    status, body = lab.user.ask(node, "GET", f"/{USER}/notes/tree-list/branch/main")
+    assert status == 200, body
+    return set(json.loads(body))
+
+
+def assert_nothing_is_lost(lab, *nodes):
+    lab.user.assert_reads_all(*nodes)
+    for node in nodes:
+        assert set(lab.committed) - list_files(lab, node) == set()
+
+
+def test_the_nodes_are_upgraded_one_by_one_while_a_user_commits(lab):
+    """No container restarts. Meanwhile the folder reaches both standbys, whichever release they have."""
+    before = {node: lab.shell(node, CONTAINERS) for node in NODES}
+    (home,) = lab.cluster("n1").object(GITEA).placed()
+    first, last = lab.others(home)
+    with committing(lab), lab.user.watching(last) as gaps:
+        for node in (first, home, last):
+            await_commits(lab)
+            lab.update_clone(node)
+            tell(lab.follow("upgrade", "osvc_ha", node))
+            await_commits(lab)
+            await_copies(lab, home)
+            for asked in NODES:
+                assert "Traceback" not in attempt(lab, "osvc-ha status", asked).out
+    tell(f"{len(lab.committed)} commits; Gitea was away for {sum(end - start for start, end in gaps):.1f} s")
+    assert {node: lab.shell(node, CONTAINERS) for node in NODES} == before
+    assert_nothing_is_lost(lab, *NODES)
+    lab.await_serving()
+
+
+def test_the_upgraded_cluster_outlives_the_node_of_gitea(lab):
+    """The containers start on another node, and on the booted one, from what the last release has stored."""
+    (home,) = lab.cluster("n1").object(GITEA).placed()
+    living = lab.others(home)
+    await_copies(lab, home)
+    began = time.monotonic()
+    lab.cut_power(home)
+    lab.wait("Gitea", lambda: all(lab.user.is_served(node, 2.0) for node in living))
+    tell(f"Gitea was away for {time.monotonic() - began:.0f} s")
+    assert_nothing_is_lost(lab, *living)
+    lab.boot(home)
+    lab.wait("the booted node", lambda: lab.user.is_served(home))
+    lab.await_serving(living[0])
+    assert_nothing_is_lost(lab, *NODES)
+
+
+def test_the_restore_point_of_the_last_release_restores(lab):
+    """It was taken before the commits."""
+    run(lab, RESTORE, "n2")
+    lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
+    lab.user.assert_reads_all(*NODES)
+    assert list_files(lab, "n3") & set(lab.committed) == set()
