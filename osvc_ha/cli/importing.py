@@ -109,7 +109,7 @@ def compose(
     convert = partial(
         imported, result.project, cluster=cluster or _make_up_cluster(result.choices.home), templates=_templates(result.choices.agent, host)
     )
-    has_drbd = not cluster and any(group.way not in ("", *folders.SENT) for group in result.groups)
+    has_drbd = not cluster and any(group.way not in (None, *folders.SENT) for group in result.groups)
     lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] if has_drbd else []
     lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
     document: Dict[str, Any] = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report]}

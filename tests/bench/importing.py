@@ -34,7 +34,7 @@ def measure(runs: int, say: Say) -> list[Case]:
 
 def _seconds(stacks: int) -> float:
     texts = (
-        re.sub(r"\b(web|worker|notes|db|redis(?!:7)|uploads|DB_PASSWORD)\b", rf"\g<1>{n}", STACK).replace("808", str(700 + n))
+        re.sub(r"\b(web|worker|notes|db|redis(?!:7|-)|uploads|DB_PASSWORD)\b", rf"\g<1>{n}", STACK).replace("808", str(700 + n))
         for n in range(stacks)
     )
     parts = list(map(yaml.safe_load, texts))

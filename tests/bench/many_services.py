@@ -3,7 +3,7 @@
 A Compose project of busybox web servers goes through `osvc-ha import compose --deploy`, on three nodes that boot, with the timers of
 `doctor --fix`. Half have a health check, a third use one Redis, and a sixth one PostgreSQL. An earlier import has made both stores.
 The baseline of the import is `docker compose up`, on one node. All three nodes share the machine's cores.
-Each service has a network of its own.
+The figures of 2027-01-04 are from an importer that gave each service a network of its own, and took the stores from the nodes' packages.
 `STACKS=3:24` measures only agent 3 with 24 applications.
 
 Then all applications are moved to one node, which loses power. The agents' decision counts as the earliest that their timers allow. The
@@ -38,6 +38,7 @@ from osvc_ha.planner.errors import ApplyError
 from tests.support.calls.pasted import blocks
 from tests.support.clusters.boot_lab import BootLab
 from tests.support.nodes import boot_image, node_costs
+from tests.support.sites.compose_stack import make_store_images
 
 LEAST_RUNS = 1
 # The CPU of a failover is counted for FAILOVER_SECONDS with 24 applications, and for longer with more.
@@ -105,7 +106,7 @@ def make_case(version: str, count: int, key: str) -> Case:
 FIGURES = tuple(make_case(*stack, key) for stack, keys in STACKS.items() for key in keys)
 IMAGE = """cd $(mktemp -d); chmod 755 .; cp /bin/busybox .; mkdir bin; ln -s ../busybox bin/sh
 tar -c . | docker import --change 'CMD ["/bin/sh", "-c", "trap exit TERM; /busybox httpd -f -h / & wait"]' - example/web:1
-docker tag example/web:1 redis:7; docker tag example/web:1 postgres:17; sync"""
+sync"""
 HEALTH = {"test": ["CMD", "/busybox", "wget", "-qO/dev/null", "http://127.0.0.1/bin/sh"], "interval": "30s"}
 PLAIN = """[DEFAULT]
 nodes = {nodes}
@@ -179,16 +180,17 @@ def describe_project(count: int) -> str:
     """The Compose file, with that many applications beside the first."""
     web = {"image": "example/web:1", "restart": "unless-stopped"}
     redis, postgres = {"REDIS_URL": "redis://cache:6379"}, {"DATABASE_URL": "postgres://app:a-long-secret@db/app"}
+    login = {"POSTGRES_USER": "app", "POSTGRES_PASSWORD": "a-long-secret", "POSTGRES_DB": "app"}
     services = {
-        "cache": {**web, "image": "redis:7"},
-        "db": {**web, "image": "postgres:17", "environment": {"POSTGRES_USER": "app", "POSTGRES_PASSWORD": "a-long-secret"}},
+        "cache": {**web, "image": "redis:7", "command": ["redis-server", "--protected-mode", "no"]},
+        "db": {**web, "image": "postgres:15", "command": ["postgres"], "environment": login, "volumes": ["db:/var/lib/postgresql/data"]},
         "first": {**web, "environment": {**redis, **postgres}},
     }
     for number in range(1, count + 1):
         variables = redis if number % 3 == 0 else postgres if number % 6 == 1 else {}
         own = {"ports": [f"{OUR_PORTS + number}:80"], "environment": variables}
         services[f"web{number}"] = {**web, **own, **({"healthcheck": HEALTH} if number % 2 else {})}
-    return json.dumps({"services": services})
+    return json.dumps({"services": services, "volumes": {"db": None}})
 
 
 class Stack:
@@ -207,6 +209,7 @@ class Stack:
         for name in lab.names:
             self._run(name, IMAGE)
             lab.file(name, "/root/node_costs.py").write_text(Path(node_costs.__file__).read_text())
+        make_store_images(lab, "n1")
         self._measure_import()
         self._measure_crash()
         self._measure_failover()
@@ -253,7 +256,7 @@ class Stack:
         self._run("n1", "mkdir /root/stack")
         self._lab.file("n1", "/root/stack/compose.yaml").write_text(describe_project(len(self._numbers)))
         baseline = self._run("n1", "cd /root/stack; docker compose up -d")
-        self._run("n1", "cd /root/stack; docker compose down")
+        self._run("n1", "cd /root/stack; docker compose down --volumes")
         few = range(1, FEW if "cpu growth" in self._keys else 1)
         self._import_project(len(few))
         before = self._read_idle_costs(few) if "idle cpu" in self._keys else {}

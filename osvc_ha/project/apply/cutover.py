@@ -193,7 +193,7 @@ class Cutover:
         """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
         service = self._services[path]
         found = orders.read().objects.get(path)
-        if not found or has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
+        if not found or has_containers(found.config) or not service.folder or way_of(found.config) != service.group.way:
             orders.stop_and_configure(path, self._write_waiting_config(path))
         if service.folder:
             orders.start(path)

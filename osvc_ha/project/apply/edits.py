@@ -38,7 +38,7 @@ def _list_sources(service: Service, result: Import) -> Iterator[Tuple[str, str]]
     for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
         source = mount.source
         root = group.find_folder(mount.source)
-        if (source in project.files and root in ("", source)) or source in group.carried:
+        if (source in project.files and root in (None, source)) or source in group.carried:
             yield source, CARRIED
         elif root and group.way:
             yield source, f"once its data has moved, {group.path} uses only {group.locate_copy(source)}, so make an edit there"

@@ -132,7 +132,7 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
             continue
         elif source in group.carried:
             yield Place(source, *where, group.path, f"{locate_carried(group.path)}/{group.carried[source]}", mount.writable)
-        elif group.everywhere or source in TIME or is_within(project.directory, source) or group.find_folder(source) not in ("", source):
+        elif group.everywhere or source in TIME or is_within(project.directory, source) or group.find_folder(source) not in (None, source):
             continue
         elif (mount.writable or is_within(source, project.directory)) and (original := deployment.find_original(source)):
             yield Place(source, *where, "", os.path.realpath(original), mount.writable)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
 from pathlib import PurePath
-from typing import Dict, List, Set, Tuple
+from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO, WAY, data_of
@@ -28,7 +28,7 @@ NETWORK = "network"
 class Group:
     """Holds the containers of one service, in the order of their start.
 
-    folders: each source that they write to -> its name in the replicated folder. way: "" while those are not replicated.
+    folders: each source that they write to -> its name in the replicated folder. way: None while those are not replicated.
     chosen: why `auto` has chosen that way. pinned: why the service stays on its node.
     carried: each source of which every node gets a copy -> the name of that copy. needs: the services without which it does not work.
     rank: its place in the order of all starts. ties: each container that is tied itself -> the reason.
@@ -39,9 +39,9 @@ class Group:
     containers: List[Container]
     stores: List[AdoptedStore]
     folders: Dict[str, str] = field(default_factory=dict)
-    way: str = ""
-    chosen: str = ""
-    pinned: str = ""
+    way: Optional[str] = None
+    chosen: Optional[str] = None
+    pinned: Optional[str] = None
     carried: Dict[str, str] = field(default_factory=dict)
     needs: List[Group] = field(default_factory=list, repr=False, compare=False)
     rank: int = 0
@@ -64,13 +64,14 @@ class Group:
             found += (other for other in group.needs if not any(other is one for one in found))
         return found[1:]
 
-    def find_folder(self, source: str) -> str:
-        """Return the one of its folders that has a mount's source; "" if none has."""
-        return next((outer for outer in list_enclosing(source) if outer in self.folders), "")
+    def find_folder(self, source: str) -> Optional[str]:
+        """Return the one of its folders that has a mount's source; None if none has."""
+        return next((outer for outer in list_enclosing(source) if outer in self.folders), None)
 
     def locate_copy(self, source: str) -> str:
         """Return where the replicated folder has a mount's source."""
         root = self.find_folder(source)
+        assert root
         return f"{data_of(self.path)}/{self.folders[root]}{source[len(root) :]}"
 
 

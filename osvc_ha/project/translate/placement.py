@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
-from typing import Dict, List, NamedTuple, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO
@@ -56,7 +56,9 @@ def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
                 yield Mounted(container.name, f"services.{container.name}.volumes.{number}.data", database)
 
 
-def place_group(group: Group, project: Project, choices: Choices, deployed_way: str, proxy: str, report: List[Entry]) -> None:
+def place_group(
+    group: Group, project: Project, choices: Choices, deployed_way: Optional[str], proxy: Optional[str], report: List[Entry]
+) -> None:
     """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it. proxy: a Traefik that stays."""
     if group.everywhere:
         group.carried = dict(_list_carried(group, project))
@@ -67,7 +69,7 @@ def place_group(group: Group, project: Project, choices: Choices, deployed_way: 
     databases = list(find_databases(group, project))
     suspects = [found.container for found in databases if found.database.is_server]
     suspects += (one.name for one in group.containers if SERVER_IMAGE.match(one.image) and _has_volume(one) and not one.is_client)
-    asked = next(iter(named), "")
+    asked = next(iter(named), None)
     way = asked or ways.get("", "no")
     if way == AUTO:
         way, group.chosen = _choose_way(group, [*(server.name for server in servers), *suspects], databases, deployed_way)
@@ -86,13 +88,13 @@ def place_group(group: Group, project: Project, choices: Choices, deployed_way: 
         reasons.append(f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}=snapshots')}")
     if group.folders and way == "no":
         reasons.append(f"it writes to {', '.join(group.folders)}; {_advise_way(group, choices, f'{group.containers[0].name}=auto')}")
-    group.pinned = next(iter(reasons), "")
-    group.way = way if group.folders and not group.pinned else ""
+    group.pinned = next(iter(reasons), None)
+    group.way = way if group.folders and not group.pinned else None
     group.carried = dict(_list_carried(group, project)) if group.moves else {}
     report += _list_risks(group, databases, suspects)
 
 
-def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounted], deployed_way: str) -> Tuple[str, str]:
+def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounted], deployed_way: Optional[str]) -> Tuple[str, str]:
     """Return a safe way, and the reason. Snapshots are safe for any program, and copies do not slow its writes."""
     if deployed_way:
         return deployed_way, "its current data is replicated that way"

@@ -286,7 +286,7 @@ class Resource:
             keys.take(key)
         if mount.source in self._draft.project.absent:
             return keys.note("source", CHANGED, "it is left out: this node has no such file, and Compose has mounted an empty folder")
-        root = "" if mount.source in self._container.apart else group.find_folder(mount.source)
+        root = None if mount.source in self._container.apart else group.find_folder(mount.source)
         if mount.target in self._container.files and not root:
             keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
             return self._mount_file("sec", mount.target, self._container.files[mount.target])
@@ -432,7 +432,7 @@ class Resource:
         before = takewhile(lambda other: other is not self._container, draft.group.containers)
         # The trigger also refuses a source inside of a replicated folder that has become a link out of it.
         nested = draft.group.way and any(
-            draft.group.find_folder(mount.source) not in ("", mount.source) for mount in self._container.mounts
+            draft.group.find_folder(mount.source) not in (None, mount.source) for mount in self._container.mounts
         )
         if waits or nested or all(other.may_end and other.name not in draft.jobs for other in before):
             self._section["blocking_pre_start"] = " ".join((PROGRAM, "prepare", draft.group.path, *waits))

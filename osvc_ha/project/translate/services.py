@@ -124,9 +124,9 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
     holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
     groups, replaced = form_groups(containers, project, choices, report, holders)
-    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and not proxy), "")
+    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and not proxy), None)
     for group in groups:
-        place_group(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
+        place_group(group, project, choices, ways.get(group.path), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
     outside = (proxy.container, proxy.path) if proxy else None
     network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])

@@ -97,7 +97,7 @@ def _explain_staying(result: Import, proposal: Proposal) -> Iterator[str]:
 
 def _explain_one(name: str, group: Group, result: Import) -> str:
     if name in group.ties or not group.ties:
-        return group.ties.get(name) or group.pinned
+        return group.ties.get(name) or str(group.pinned)
     tied = next(iter(group.ties))
     return f"shares a folder or a namespace with {tied}; {result.choices.advise('apart', tied)} parts their folders"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from typing import List, NamedTuple, Set
+from typing import List, NamedTuple, Optional, Set
 
 from osvc_ha.admin.operations.folders import AUTO
 
@@ -23,10 +23,10 @@ OTHER_MOUNT = "mount a folder of the project in its place"
 
 
 class Tie(NamedTuple):
-    """Says why a container stays. remedy: what frees it; "" where --movable does."""
+    """Says why a container stays. remedy: what frees it; None where --movable does."""
 
     why: str
-    remedy: str = ""
+    remedy: Optional[str] = None
 
 
 def is_single(port: Mapping[str, object]) -> bool:
@@ -66,7 +66,7 @@ def _find_ties(container: Container, project: Project) -> Iterator[Tie]:
         yield Tie("sees only one node", "the report says why it does not run on every node")
     for mount in container.mounts:
         if mount.is_of_machine:
-            remedy = OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else ""
+            remedy = OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else None
             yield Tie(f"mounts {mount.source}", remedy)
     if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         yield Tie("uses a device")

@@ -114,6 +114,11 @@ def make_images(lab, node, pages):
     """Make the images of the application with these pages, of PostgreSQL and of Redis. Return the node's engine."""
     write_files(lab, node, {f"/root/image/www/cgi-bin/{name}": f"#!/bin/sh\necho\n{text}\n" for name, text in pages.items()})
     lab.shell(node, IMAGE)
+    return make_store_images(lab, node)
+
+
+def make_store_images(lab, node):
+    """Make postgres:15 and redis:7 of this machine's servers. Return the node's engine."""
     program = lab.file(node, "/root/docker")
     program.write_text(f'#!/bin/sh\nexec {shlex.join(lab.machines._on(node, {}))} docker "$@"\n')
     program.chmod(0o755)
