@@ -30,7 +30,6 @@ from osvc_ha.host import Completed, Host
 from osvc_ha.machine.node_files import hash_file
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import OtherRelease, Peer, Unreached
-from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 
 EVERY = 0.5
@@ -120,21 +119,16 @@ class Orders:
         """Return a node that can be asked. seconds: in place of the time limit for each step."""
         return Peer(node, node == self.local, self.host, seconds or self.seconds)
 
-    def attempt(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> Completed:
-        """Run a program here, or on another node."""
-        return self.host.run(argv if node in ("", self.local) else [*ssh_to(node), shlex.join(argv)], seconds or self.seconds)
+    def attempt(self, argv: Sequence[str], seconds: Optional[float] = None) -> Completed:
+        """Run a program on this node. seconds: in place of the time limit for each step."""
+        return self.host.run(argv, seconds or self.seconds)
 
-    def run(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> str:
-        """Return the output of a program that has to succeed."""
-        done = self.attempt(argv, node, seconds)
+    def run(self, argv: Sequence[str], seconds: Optional[float] = None) -> str:
+        """Return the output of a program of this node that has to succeed."""
+        done = self.attempt(argv, seconds)
         if done.code:
-            raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {reason_of(done)}")
+            raise ApplyError(f"{shlex.join(argv)}: {reason_of(done)}")
         return done.out
-
-    def finish(self, argv: Sequence[str], node: str = "") -> None:
-        """Run a program that has to succeed, and that no interruption of this command may cut short."""
-        self.host.sleep(0)
-        self.patiently().run(argv, node)
 
     def _attempt_om(self, words: Sequence[str]) -> Completed:
         return attempt_om(words, self.host, self.seconds)

@@ -28,6 +28,7 @@ from osvc_ha.project.apply.host_names import add_host_names_file, install_host_n
 from osvc_ha.project.apply.returning import Returning
 from osvc_ha.project.backup import staging
 from osvc_ha.project.backup.gathering import find_holder, gather_parts
+from osvc_ha.project.backup.node_saving import IntoFolder
 from osvc_ha.project.containers import RUNNING, list_rows, start_containers, stop_containers
 from osvc_ha.project.records import Place, Record, read_record
 from osvc_ha.project.translate.earlier_imports import STEPS
@@ -118,7 +119,7 @@ def _stop_and_copy(project: str, record: Record, holders: Mapping[Place, str], r
         undoing.note(lambda orders: orders.host.remove_tree(root))
         _stop_containers(list_imported(project, orders.read()), hasty, undoing)
         hasty.say(f"copying the data to {orders.local}")
-        gathered = gather_parts(project, holders, {}, {"node": orders.local, "folder": str(root)}, hasty)
+        gathered = gather_parts(project, holders, {}, IntoFolder(orders.local, str(root)), hasty)
         layers = sorted(root.iterdir(), key=lambda layer: int(layer.suffix[1:]))
         return staging.assemble_places(record, gathered.parts, lambda name: (one for one in layers if one.stem == name), hasty)
 

@@ -34,7 +34,6 @@ from osvc_ha.project.backup.settings import (
     store_settings,
 )
 from osvc_ha.project.backup.warnings import recording_task
-from osvc_ha.project.reaching import PART, spell_command
 from osvc_ha.project.records import read_record
 
 LOCKS = Path("/run/osvc_ha/backups")
@@ -132,9 +131,12 @@ def _set_up(project: str, settings: Settings, schedule: str, is_first: bool, ord
 def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
     """Each node writes to the repository itself. A folder has to be the same one on all of them."""
 
-    def ask(node: str) -> str:
-        done = orders.host.run(spell_command(node, orders.local, (PART, "reach")), STEP_SECONDS, repositories.write_way(opened.repository))
-        return f"{node}: {done.words.splitlines()[-1].removeprefix('osvc-ha: ')}" if done.code else ""
+    def ask(node: str) -> Optional[str]:
+        try:
+            orders.reach(node, STEP_SECONDS).ask(repositories.try_repository, opened.repository, node)
+        except HaError as error:
+            return str(error)
+        return None
 
     if errors := list(filter(None, of_each(ask, orders.read().alive()).values())):
         raise ConfigError(f"each node has to reach the repository, so the settings stay as they were: {'. '.join(errors)}")

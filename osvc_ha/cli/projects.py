@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -10,14 +11,16 @@ from typing import Any
 
 import click
 
+from osvc_ha import PROGRAM
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
+from osvc_ha.machine import ssh
+from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.backup.settings import find_settings
-from osvc_ha.project.reaching import pass_command
 
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 HERE = click.option("--here", is_flag=True, help="Work on this node, and not on the one that has the project's directory.")
@@ -28,7 +31,15 @@ def go_on_at(node: str, here: bool, orders: Orders, *more: str) -> None:
     """Run the current command on another living node, and exit. more: what keeps that node from passing it on."""
     if not here and node != orders.local and node in orders.read().alive():
         click.echo(f"{node} goes on", err=True)
-        click.get_current_context().exit(pass_command(node, (*sys.argv[1:], *(more or ("--here",)))))
+        click.get_current_context().exit(_pass_command(node, (*sys.argv[1:], *(more or ("--here",)))))
+
+
+def _pass_command(node: str, words: Sequence[str]) -> int:
+    """Run a command on another node with our streams, and return its exit code."""
+    code = subprocess.run(ssh.spell_command(node, [PROGRAM, *words]), check=False).returncode
+    if code == ssh.SSH_FAILED or code < 0:
+        raise Unreached(f"{node}: the connection has failed, so the command's result is unknown; see `osvc-ha status`")
+    return code
 
 
 def spell_size(size: int) -> str:

@@ -24,7 +24,7 @@ from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.plugins.terminal import shape
+from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.apply import output, reading
 from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.updating import describe_update, replace_version, return_to, sort_by_dependencies
@@ -108,9 +108,11 @@ def _show_preview(lines: List[str], project: str, backup: bool, form: str) -> No
 def _back_up(project: str, wanted: bool, orders: Orders) -> None:
     if wanted:
         orders.say(f"backing {project} up")
-        if (done := orders.attempt([PROGRAM, "backup", project], seconds=LONGEST)).code:
-            raise ApplyError(f"nothing was changed, because the backup has failed: {done.words.splitlines()[-1].removeprefix('osvc-ha: ')}")
-        orders.say(done.out.strip())
+        done = orders.attempt([PROGRAM, "backup", project, "--format=json"], seconds=LONGEST)
+        told = options.find_document(done.out) or {"error": {"message": done.words}}
+        if "error" in told:
+            raise ApplyError(f"nothing was changed, because the backup has failed: {told['error']['message']}")
+        orders.say("\n".join([*told["messages"], *(f"! {note}" for note in told["notes"])]))
 
 
 def _refuse_backup(service: Object, backup: bool) -> None:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import ast
+import importlib
 import re
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
+from typing import get_type_hints
 
+import msgspec.inspect
 import pytest
 
 import osvc_ha
@@ -135,3 +138,90 @@ def test_only_a_format_loads_a_record() -> None:
     copies_of_configs = {"agents/last_keywords.py", "agents/config_memory.py", "cli/importing.py"}
     below_run = {"systems/haproxy/client/loading.py", "systems/folder/client/sender.py", "systems/folder/client/snapshots/process.py"}
     assert find_files(parses_stored_json) - of_others - copies_of_configs - below_run == set()
+
+
+# File -> why a shell is needed there.
+SHELL_SCRIPTS = {
+    "project/apply/deploying.py": "asks whether a project's image has a shell",
+    "systems/patroni/adoption.py": "runs in the store's old container",
+    "systems/patroni/client/disk.py": "runs in the store's image",
+    "systems/patroni/client/images.py": "runs in the store's image",
+    "systems/patroni/client/reloading.py": "runs in the store's image",
+    "systems/patroni/client/single_user.py": "runs in the store's image",
+    "plugins/backups/files.py": "runs the user's backup_command",
+    "admin/doctor/fixing.py": "runs the very line that it has shown",
+    "cli/recover.py": "runs the very line that it has shown",
+    "admin/install/places.py": "reads the defaults of agent 2.1, which are a script",
+    "agents/om_calls.py": "starts the daemon with none of our pipes",
+    "machine/daemon.py": "restarts a process that was killed, in a fraction of Python's memory",
+    "machine/freezer.py": "ends a pause when our process is killed, and is ready at once",
+    "machine/confinement.py": "mounts before rsync starts, also for a folder's copies to a node of another release",
+    "machine/engine/client.py": "joins two streams, also for an image's copy to a node of another release",
+    "admin/operations/dependencies.py": "asks during a failover, also a node of another release",
+    "systems/drbd/client/split_brain.py": "asks by the remote shell of DRBD's handlers, which carries no input",
+    "systems/patroni/client/importing.py": "opens two folders as root, for a program of another account",
+}
+
+
+def list_texts(node: ast.AST) -> list[object]:
+    """Return the constants among the words of a list, a tuple or a call; None for each other word."""
+    parts = node.args if isinstance(node, ast.Call) else node.elts if isinstance(node, (ast.List, ast.Tuple)) else []
+    return [part.value if isinstance(part, ast.Constant) else None for part in parts]
+
+
+def is_shell_line(node: ast.AST) -> bool:
+    """Are these words that give a shell a script?"""
+    texts = list_texts(node)
+    return bool({"sh", "bash", "/bin/sh", "/bin/bash"} & set(texts)) and any(re.fullmatch("-[a-z]*c", str(text)) for text in texts)
+
+
+def is_ssh_line(node: ast.AST) -> bool:
+    """Are these words that begin with ssh, or is this a line of ssh with options?"""
+    if isinstance(node, ast.Constant):
+        return str(node.value).startswith("ssh -o")
+    return isinstance(node, (ast.List, ast.Tuple)) and list_texts(node)[:1] == ["ssh"] and not all(list_texts(node))
+
+
+def test_a_shell_runs_only_where_the_list_says_why() -> None:
+    """Everything else is Python, also on another node."""
+    assert find_files(is_shell_line) == SHELL_SCRIPTS.keys()
+
+
+def test_only_one_module_builds_a_line_of_ssh() -> None:
+    """The doctor only shows one. DRBD's is the default of --remote, which existing .res files name too."""
+    assert find_files(is_ssh_line) == {"machine/ssh.py", "admin/doctor/checks/boot.py", "systems/drbd/client/programs.py"}
+
+
+def test_only_streams_take_a_line_of_ssh_in_place_of_a_request() -> None:
+    """A question is ``Peer.ask``."""
+
+    def takes_line(node: ast.AST) -> bool:
+        names = ("ssh_to", "spell_command", "spell_own_command", "spell_via", "spell_remote_shell", "spell_sftp_command")
+        return isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] in names
+
+    mechanism = {"machine/ssh.py", "machine/peers.py", "machine/dialogues.py"}
+    data = {"admin/operations/file_copies.py", "project/backup/restic.py", "systems/folder/client/snapshots/stream.py"}
+    terminals = {"cli/executing.py", "cli/projects.py", "plugins/terminal/targets.py"}
+    any_release = {"systems/folder/client/link.py", "admin/operations/dependencies.py", "machine/engine/client.py", "admin/doctor/node.py"}
+    assert find_files(takes_line) == {*mechanism, *data, *terminals, *any_release, "cli/recover.py"}
+
+
+def test_no_module_takes_an_error_out_of_a_programs_text() -> None:
+    """An answer has the error with its class."""
+    assert find_files(lambda node: list_texts(node) == ["osvc-ha: "]) == set()
+
+
+def test_each_answerable_function_has_types_that_travel() -> None:
+    """On this node it is called directly, so a type that JSON cannot carry would fail only on another one. Python 3.9 reads no `X | Y`."""
+    count = 0
+    for file, nodes in list_nodes_by_file().items():
+        for node in nodes:
+            if isinstance(node, ast.FunctionDef) and "answerable" in map(ast.unparse, node.decorator_list):
+                count += 1
+                module = importlib.import_module("osvc_ha." + file.removesuffix(".py").removesuffix("/__init__").replace("/", "."))
+                function = getattr(module, node.name)
+                _, *types = get_type_hints(function).values()
+                foreign = re.findall(r"CustomType\(cls=<class '([\w.]+)'", repr(msgspec.inspect.multi_type_info(types)))
+                assert set(foreign) <= {"pathlib.Path"}, (file, node.name)
+                assert "|" not in str(function.__annotations__), (file, node.name)
+    assert count > 30

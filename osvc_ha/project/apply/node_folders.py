@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
@@ -10,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Dict, List, Optional
 
-from osvc_ha import PROGRAM
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.containers import mounts_in, options_in
@@ -18,11 +16,12 @@ from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.cluster.projects import list_imported
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import node_files
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.peers import answerable
+from osvc_ha.project.apply.returning import Placing
 from osvc_ha.project.backup.staging import STAGING
 from osvc_ha.project.containers import list_containers
-from osvc_ha.project.reaching import PART
 from osvc_ha.project.records import Place, Record
 from osvc_ha.project.translate.containers import TIME, Mount, is_within
 
@@ -111,7 +110,16 @@ def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Ord
 def _send_folder(project: str, folder: Path, source: str, node: str, orders: Orders) -> List[str]:
     """Put a folder at a path or into a volume of a node, and return the new names of what was there."""
     sent = STAGING / f"{project}.node-folder"
-    orders.run(["rm", "-rf", "--one-file-system", str(sent)], node, LONGEST)
-    orders.run(["install", "-d", "-m700", str(STAGING)], node)
+    peer = orders.reach(node, LONGEST)
+    peer.ask(node_files.remove_trees, [str(sent)])
+    peer.ask(node_files.close_folder, STAGING)
     run_rsync(str(folder), str(STAGING), sent.name, node, orders, "--sparse")
-    return list(json.loads(orders.run([PROGRAM, PART, "place", "--", str(sent), source], node, LONGEST)))
+    return peer.ask(place_folder, sent, source)
+
+
+@answerable
+def place_folder(host: Host, staged: Path, source: str) -> List[str]:
+    """Move a restored folder to a path or into a volume of this node, and return the new names of what was there."""
+    placing = Placing(Orders(LONGEST, lambda line: None, host))
+    placing.place_folder(staged, source)
+    return placing.kept

@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-import json
-import subprocess
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack, suppress
-from dataclasses import asdict
-from typing import Any, Dict, List, NamedTuple
+from contextlib import ExitStack
+from typing import Any, NamedTuple
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.our_resources import read_config
-from osvc_ha.machine.child import command
-from osvc_ha.machine.ssh import SSH_FAILED
+from osvc_ha.host import Host
+from osvc_ha.machine.dialogues import Dialogue
+from osvc_ha.machine.node_files import LONGEST
+from osvc_ha.machine.peers import OtherRelease, Unreached
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.saving import load_saving
 from osvc_ha.project.containers import list_nodes
-from osvc_ha.project.reaching import PART, spell_command
 from osvc_ha.project.records import Place, Record
 
-from .node_saving import LAST_CALL, RESUME, STEPS
+from .node_saving import LAST_CALL, RESUME, STEPS, Destination, Saved, save_parts
+
+CLEAN_UP_SECONDS = 30.0
 
 
 class Gathered(NamedTuple):
@@ -49,52 +49,38 @@ def find_holder(place: Place, record: Record, orders: Orders) -> str:
 
 
 def gather_parts(
-    project: str, holders: Mapping[Place, str], images: Mapping[str, str], sink: Mapping[str, Any], orders: Orders
+    project: str, holders: Mapping[Place, str], images: Mapping[str, str], destination: Destination, orders: Orders
 ) -> Gathered:
-    """Have each node save its parts. images: id -> node. sink: where to, as the command PART takes it."""
+    """Have each node save its parts. images: id -> node."""
     with ExitStack() as stack:
-        workers: Dict[str, subprocess.Popen[str]] = {}
+        workers = []
         for node in sorted({*holders.values(), *images.values()}):
-            workers[node] = stack.enter_context(command(spell_command(node, orders.local, (PART, "save", project)), None))
-            # The end of its input makes a node clean up, and a kill would not.
-            stack.callback(_dismiss, workers[node])
-            places = [asdict(place) for place, holder in holders.items() if holder == node]
-            _tell(workers[node], {**sink, "places": places, "images": [image for image, holder in images.items() if holder == node]})
-        began = paused = 0.0
-        for step in STEPS[:-1]:
-            for node, worker in workers.items():
-                _hear(node, worker)
-            paused = orders.host.monotonic() - began if step == RESUME else paused
-            began = orders.host.monotonic() if step == LAST_CALL else began
-            for worker in workers.values():
-                _tell(worker, step)
-        answers = [_hear(node, worker) for node, worker in workers.items()]
-    notes: List[str] = [note for answer in answers for note in answer["notes"]]
-    return Gathered({name: part for answer in answers for name, part in answer["parts"].items()}, notes, paused)
+            places = [place for place, holder in holders.items() if holder == node]
+            own_images = [image for image, holder in images.items() if holder == node]
+            # ssh ends when a node dies, and the command's own time limit ends any other wait.
+            worker = Dialogue(orders.reach(node, LONGEST), save_parts, project, places, own_images, destination)
+            stack.callback(worker.close, CLEAN_UP_SECONDS)
+            workers.append(worker)
+        try:
+            paused = _lead_through_steps(workers, orders.host)
+            answers = [worker.await_result() for worker in workers]
+        except OtherRelease:
+            raise
+        except Unreached as error:
+            raise ApplyError(
+                f"a node was lost meanwhile ({error}); repeat this command when `osvc-ha status` shows that everything serves"
+            ) from error
+    notes = [note for answer in answers for note in answer.notes]
+    return Gathered({name: part for answer in answers for name, part in answer.parts.items()}, notes, paused)
 
 
-def _tell(worker: subprocess.Popen[str], message: object) -> None:
-    assert worker.stdin
-    # The next answer says why it has ended.
-    with suppress(BrokenPipeError):
-        worker.stdin.write(f"{json.dumps(message)}\n")
-        worker.stdin.flush()
-
-
-def _hear(node: str, worker: subprocess.Popen[str]) -> Any:
-    """ssh ends when a node dies, and the command's own time limit ends any other wait."""
-    assert worker.stdout and worker.stderr
-    if line := worker.stdout.readline():
-        return json.loads(line)
-    words = next(reversed(worker.stderr.read().strip().splitlines()), "it has said nothing")
-    if worker.wait() == SSH_FAILED:
-        raise ApplyError(f"{node} was lost meanwhile ({words}); repeat this command when `osvc-ha status` shows that everything serves")
-    raise ApplyError(f"{node}: {words.removeprefix('osvc-ha: ')}")
-
-
-def _dismiss(worker: subprocess.Popen[str]) -> None:
-    assert worker.stdin
-    with suppress(BrokenPipeError):
-        worker.stdin.close()
-    with suppress(subprocess.TimeoutExpired):
-        worker.wait(30.0)
+def _lead_through_steps(workers: Sequence[Dialogue[Saved]], host: Host) -> float:
+    """Open each step when all nodes have done the one before. Return the seconds for which they were paused, at most."""
+    done_at = {}
+    for step in STEPS[:-1]:
+        for worker in workers:
+            worker.hear(str)
+        done_at[step] = host.monotonic()
+        for worker in workers:
+            worker.tell(step)
+    return done_at[RESUME] - done_at[LAST_CALL]

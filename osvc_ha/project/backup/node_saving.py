@@ -6,12 +6,15 @@ The coordinator sends a word, and each node repeats it when it has done that ste
 from __future__ import annotations
 
 import os
+import queue
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_EXCEPTION, Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Dict, List, Protocol
+from typing import Any, Dict, List, NamedTuple, Optional, Protocol, Union
+
+import msgspec
 
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
 from osvc_ha.agents.engines import open_engine
@@ -20,7 +23,10 @@ from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.host import Host
 from osvc_ha.machine import freezer, scratch
+from osvc_ha.machine.dialogues import await_word, send_note
 from osvc_ha.machine.engine.values import DOCKER
+from osvc_ha.machine.interruption import InterruptibleHost
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.saving import Facts, load_saving
@@ -29,7 +35,7 @@ from osvc_ha.project.records import Place
 
 from .folder_layers import copy_file, save_folder
 from .points import POINT, name_image, name_place
-from .restic import Restic
+from .restic import Locked, Repository, Restic
 
 BULK = "bulk"
 LAST_CALL = "last call"
@@ -51,16 +57,62 @@ class Sink(Protocol):
         """name: of the layer."""
 
 
-def sink_into_repository(restic: Restic, point: str) -> Sink:
-    """Return a sink that saves each layer as a snapshot."""
-    return lambda folder, name, excluded: restic.add_folder(folder, name, [f"{POINT}={point}"], excluded)
+class IntoRepository(msgspec.Struct, tag=True):
+    """Says that each layer becomes a snapshot of a restore point."""
+
+    repository: Repository
+    point: str
 
 
-def sink_into_folder(node: str, root: str, orders: Orders) -> Sink:
-    """Return a sink that copies each layer into a folder of its own, on a node."""
+class IntoFolder(msgspec.Struct, tag=True):
+    """Says that each layer is copied into a folder of its own, below a root on a node."""
+
+    node: str
+    root: str
+
+
+Destination = Union[IntoRepository, IntoFolder]
+
+
+class Saved(NamedTuple):
+    """Holds what a node has saved. parts: name -> its facts and bytes."""
+
+    parts: Dict[str, Dict[str, Any]]
+    notes: List[str]
+
+
+@answerable
+def save_parts(host: Host, project: str, places: Sequence[Place], images: Sequence[str], destination: Destination) -> Saved:
+    """Save folders, stores and images, as a dialogue: send a note after each step, and wait for the word to go on."""
+    interruptible = InterruptibleHost()
+    orders = Orders(LONGEST, lambda line: None, interruptible)
+    words = queue.SimpleQueue[Optional[str]]()
+
+    def listen() -> None:
+        """The caller's end also ends a copy that runs."""
+        while word := await_word(None):
+            words.put(word)
+        words.put(None)
+        interruptible.interrupt()
+
+    def meet(step: str) -> None:
+        send_note(step)
+        if words.get() is None:
+            raise ApplyError("the node that leads the backup is gone")
+
+    work = Work(project, _make_sink(destination, orders), isinstance(destination, IntoRepository), orders)
+    threading.Thread(target=listen, daemon=True).start()
+    return work.run(places, images, meet, interruptible.interrupt)
+
+
+def _make_sink(destination: Destination, orders: Orders) -> Sink:
+    if isinstance(destination, IntoRepository):
+        restic = Restic(destination.repository, orders.local, orders.host)
+        tags = [f"{POINT}={destination.point}"]
+        return lambda folder, name, excluded: restic.add_folder(folder, name, tags, excluded)
 
     def copy(folder: Path, name: str, excluded: Sequence[str]) -> int:
-        run_rsync(str(folder), root, name, node, orders, "--sparse", *(f"--exclude=/{path}" for path in excluded))
+        run_rsync(str(folder), destination.root, name, destination.node, orders, "--sparse", *(f"--exclude=/{path}" for path in excluded))
         return 0
 
     return copy
@@ -132,7 +184,7 @@ class Work:
             if self._is_ended:
                 raise _Ended
 
-    def run(self, places: Sequence[Place], images: Sequence[str], meet: Callable[[str], None], end: Callable[[], None]) -> Dict[str, Any]:
+    def run(self, places: Sequence[Place], images: Sequence[str], meet: Callable[[str], None], end: Callable[[], None]) -> Saved:
         """Return the facts and the size of each part. meet: says that a step is done, and waits for the next. end: kills our programs."""
         self._host.remove_tree(self._scratch)
         self._scratch.mkdir(0o700, parents=True)
@@ -148,7 +200,7 @@ class Work:
                 results = {name_place(place): {"facts": saves[part].result(), "bytes": part.size} for place, part in parts.items()}
                 for identity in images:
                     self._save_image(identity)
-                return {"parts": results, "notes": notes}
+                return Saved(results, notes)
             finally:
                 with self._changed:
                     self._is_ended = True
@@ -217,6 +269,8 @@ class Work:
             facts = {} if path.is_dir() else copy_file(path, part.scratch, self._host)
             part.add(part.scratch if facts else path)
             return facts
+        except Locked:
+            raise
         except (HaError, OSError) as error:
             raise ApplyError(f"{place.title}: {error}") from error
 

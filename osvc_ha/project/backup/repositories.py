@@ -2,26 +2,28 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Dict, List, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.host import Host
+from osvc_ha.machine import node_files
 from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.plugins.backups.kinds import SECONDS
-from osvc_ha.project.reaching import PART, spell_command
 from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, find_number, locate_object
 
 from . import points
 from .gathering import find_holder, gather_parts
 from .manifest import MANIFEST_FILE, Manifest, dump_manifest, load_manifest
-from .restic import LOCKED, ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
+from .node_saving import IntoRepository
+from .restic import ON_NODE, OPEN_SECONDS, Locked, Missing, Repository, Restic, Snapshot, locate_on_node
 from .settings import Settings
 
 LAST_NUMBER = "last-number"
@@ -93,11 +95,9 @@ def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], o
     """
     try:
         return work()
-    except ApplyError as error:
-        if LOCKED not in str(error):
-            raise
-    for opened in repositories:
-        _remove_dead_locks(opened.restic, orders)
+    except Locked:
+        for opened in repositories:
+            _remove_dead_locks(opened.restic, orders)
     return work()
 
 
@@ -114,7 +114,13 @@ def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
         node = nodes.get(machine.partition(".")[0].lower())
         if node is None:
             return False
-        return node not in cluster.alive() or orders.attempt(["grep", "-qs", "^restic", f"/proc/{int(pid)}/comm"], node).code in (1, 2)
+        if node not in cluster.alive():
+            return True
+        try:
+            program = orders.reach(node).ask(node_files.read_file, Path(f"/proc/{pid}/comm"))
+        except HaError:
+            return False
+        return program is None or not program.startswith("restic")
 
     if locks:
         options = ["--remove-all"] if all(is_dead(*lock) for lock in locks) else []
@@ -131,7 +137,7 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     images = dict(_find_images([image.id for image in own if points.name_image(image.id) not in saved], record, orders))
     lost = [image.name for image in own if image.id and image.id not in images and points.name_image(image.id) not in saved]
     orders.say(f"{project}: saving {len(holders)} folders and stores, and {len(images)} images, in {first.restic.name}")
-    sink = {"repository": first.repository._asdict(), "point": name}
+    sink = IntoRepository(first.repository, name)
     gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
     _refuse_moves(holders, record, orders)
     manifest = Manifest(record, gathered.parts, settings)
@@ -221,19 +227,20 @@ def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Or
 
 def _copy_snapshots(source: Repository, target: Repository, snapshots: Sequence[Snapshot], orders: Orders) -> None:
     """Copy snapshots to another repository. restic has one set of options for ssh, so the node with the source makes the copy."""
-    argv = spell_command(source.url.removeprefix(ON_NODE), orders.local, (PART, "copy", *(one.id for one in snapshots)))
-    if (done := orders.host.run(argv, SECONDS, write_way(target))).code:
-        raise ApplyError(done.words.splitlines()[-1].removeprefix("osvc-ha: "))
+    node = source.url.removeprefix(ON_NODE)
+    orders.reach(node, SECONDS).ask(copy_own_snapshots, target, [one.id for one in snapshots], node)
 
 
-def write_way(repository: Repository) -> str:
-    """Return what another node needs to reach a repository. It has the password, so it belongs on a standard input."""
-    return json.dumps(repository._asdict())
-
-
-def receive_copy(target: Repository, ids: Sequence[str], orders: Orders) -> None:
+@answerable
+def copy_own_snapshots(host: Host, target: Repository, ids: Sequence[str], local: str) -> None:
     """Copy snapshots from this node's repository."""
-    Restic(target, orders.local, orders.host).copy_from(locate_on_node(target.project), ids)
+    Restic(target, local, host).copy_from(locate_on_node(target.project), ids)
+
+
+@answerable
+def try_repository(host: Host, repository: Repository, local: str) -> None:
+    """Raise HaError unless this node reads a repository."""
+    Restic(repository, local, host).list_snapshots()
 
 
 def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Opened, points.Point]:
