@@ -9,7 +9,7 @@ from typing import Dict, NamedTuple, Optional, Tuple
 
 import click
 
-from osvc_ha.admin.audit.findings import UNCHECKED, Report, condense_findings, report_of
+from osvc_ha.admin.audit.findings import UNCHECKED, Report, condense_findings, make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.gather import find_lacking_here, find_refusing, gather, list_needs_on, measure_memory
 from osvc_ha.admin.audit.knowledge import Knowledge
@@ -56,7 +56,7 @@ def command(without: str, html: Optional[Path], seconds: int, via: str, snapshot
     cluster, known = gather(snapshot, node, host)
     without = without and cluster.node(without).name
     known = known if snapshot else _add_present(cluster, known, via, seconds, host)
-    report = report_of(Forecast(cluster, known, planned=bool(without)), without)
+    report = make_report(Forecast(cluster, known, planned=bool(without)), without)
     shape.show(form, report.document() if form == "json" else {}, ["\n".join(lines_of(report))] if form == "text" else ())
     if html:
         host.replace(html, render_page(report, cluster.name), 0o644)
@@ -69,7 +69,7 @@ def audit_now(host: Host, awaited: Collection[str] = ()) -> Report:
     """Audit this node's cluster, with the default options. awaited: services that have just started, which each node has yet to learn."""
     cluster, known = gather(None, "", host)
     host.wait(lambda: find_refusing(cluster, host).keys().isdisjoint(awaited), SECONDS, 1.0)
-    return report_of(Forecast(cluster, _add_present(cluster, known, "", SECONDS, host)))
+    return make_report(Forecast(cluster, _add_present(cluster, known, "", SECONDS, host)))
 
 
 @answerable

@@ -11,10 +11,10 @@ import click
 from osvc_ha.admin.doctor import examine
 from osvc_ha.admin.doctor.gather import gather
 from osvc_ha.admin.doctor.planned import template_of
-from osvc_ha.admin.doctor.used import used_here
+from osvc_ha.admin.doctor.used import read_used_keywords
 from osvc_ha.admin.install.places import find_places
 from osvc_ha.admin.operations import images
-from osvc_ha.admin.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
+from osvc_ha.admin.operations.creation import CONTAINER, ENGINES, KINDS, Creation, assign_ports, list_creations
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.siblings import list_resources
@@ -87,10 +87,10 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], stopped: bool, seco
     values = dict(pair.partition("=")[::2] for pair in pairs)
     if values.get("image") and kind in STORES and not STORES[kind].group.agrees_on_image:
         values["image"] = _fix_image(STORES[kind].system, values, yes, stopped, Orders(seconds, say, host))
-    wanted = creations(kind, path, values, cluster, templates)
+    wanted = list_creations(kind, path, values, cluster, templates)
     planned = _plan_cluster(wanted, cluster, templates)
     taken_ports = _examine_all(planned, Order(kind, path, values), via, seconds, say, host)
-    wanted = list(with_ports(wanted, cluster, templates, taken_ports))
+    wanted = list(assign_ports(wanted, cluster, templates, taken_ports))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
     if stopped:
         commands[path] = [command for command in commands[path] if command != list_provision_words(path)]
@@ -148,7 +148,7 @@ def examine_for_peer(host: Host, node: str, order: Order) -> Readiness:
     cluster = options.Source(None, "", host).read_joined()
     targets.refuse_other_node(node, cluster.local)
     templates = _read_templates(host)
-    wanted = creations(order.kind, order.path, order.values, cluster, templates)
+    wanted = list_creations(order.kind, order.path, order.values, cluster, templates)
     return _examine_here(_plan_cluster(wanted, cluster, templates), host)
 
 
@@ -167,7 +167,7 @@ def _examine_here(planned: Cluster, host: Host) -> Readiness:
                 refusals += (step.why for step in steps if step.do == "resolve")
         if planned.local in service.scope and CONTAINER in service.config:
             refusals += _check_engine(service.config[CONTAINER]["type"], host)
-    used = used_here(planned, evaluated, {})
+    used = read_used_keywords(planned, evaluated, {})
     findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
     return Readiness([*problems, *refusals], {port for _, port in host.listening()})

@@ -109,14 +109,14 @@ def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
     from osvc_ha.admin.doctor.backups import judge_backups
     from osvc_ha.admin.doctor.certificates import gather_certificates
     from osvc_ha.admin.doctor.exposed import SYSTEMS, find_open_servers
-    from osvc_ha.admin.doctor.unused import unused_values
-    from osvc_ha.admin.doctor.used import used_here
+    from osvc_ha.admin.doctor.unused import find_unused_values
+    from osvc_ha.admin.doctor.used import read_used_keywords
     from osvc_ha.planner.expiry import warn_of_expiry
 
-    services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services
+    services = read_used_keywords(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services
     backups = (f"{verdict.path}: {line}" for verdict in judge_backups(cluster, services, host) for line in verdict.warnings())
     expiring = warn_of_expiry(gather_certificates(cluster, services, host), host.now())
-    return [*find_open_servers(cluster, services, host), *backups, *expiring, *unused_values(cluster)]
+    return [*find_open_servers(cluster, services, host), *backups, *expiring, *find_unused_values(cluster)]
 
 
 def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[dict[str, Any]]:

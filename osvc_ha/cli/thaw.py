@@ -10,8 +10,8 @@ from pathlib import Path
 
 import click
 
-from osvc_ha.admin.doctor.parsing import longest_timeout
-from osvc_ha.admin.install.places import agent_python
+from osvc_ha.admin.doctor.parsing import find_longest_timeout
+from osvc_ha.admin.install.places import find_agent_python
 from osvc_ha.admin.install.state import REJOIN
 from osvc_ha.agents.lone_node import LoneNode
 from osvc_ha.agents.om import Om, find_om, holds_agent_2, node_section
@@ -39,7 +39,7 @@ def command(within: float, peer_lost: bool) -> None:
     Exit code 6: the node stays frozen.
     """
     host = Host()
-    root = cache(lambda: agent_python(host).root)
+    root = cache(lambda: find_agent_python(host).root)
     om = cache(lambda: _om(host, root()))
     # A missing or foreign om ends the command at once. A time-out on a node that boots does not: the thaw asks again.
     with contextlib.suppress(ApplyError):
@@ -70,7 +70,7 @@ def _read_agent(om: Om, host: Host) -> Agent:
     written = (*shared.items(), *node_section("node", host).items(), (GRACE, shared.get(GRACE, "")))
     grace = max(parse_seconds(value) or DEFAULT_GRACE for key, value in written if key.partition("@")[0] == GRACE)
     ends_alone = om.version == "3" or PEER_LOST in config.get(REJOIN, {}).get("events", "").split()
-    return Agent(om, longest_timeout(config, local_name()), grace, ends_alone)
+    return Agent(om, find_longest_timeout(config, local_name()), grace, ends_alone)
 
 
 def _say(sentence: str) -> None:

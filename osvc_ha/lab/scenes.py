@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Generic, Optional, Tuple, TypeVar
 
-from osvc_ha.admin.audit.findings import report_of
+from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.admin.audit.profiles import Profile
@@ -215,7 +215,7 @@ def audit(lab: Lab) -> None:
     known = from_configs(cluster)
     # The lab runs the driver itself, so the service's config does not name it.
     known = known._replace(profiles={**known.profiles, lab.path: Profile((lab.system,))}, leaders={lab.path: lab.await_master()})
-    report = report_of(Forecast(cluster, known))
+    report = make_report(Forecast(cluster, known))
     if report.harmed != ["demo/svc/wiki"]:
         raise ApplyError(f"the audit names {report.harmed}, and should name only demo/svc/wiki")
     lab.host.replace(lab.run.directory / "verdict", "\n".join(lines_of(report)))

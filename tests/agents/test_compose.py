@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from osvc_ha.admin.audit.forecast import supply
+from osvc_ha.admin.audit.forecast import spell_supply
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from tests.support.calls.pasted import lines
@@ -212,7 +212,7 @@ def test_one_command_replicates_the_folder_of_a_service(empty):
     """The service was on one node, and can move afterwards."""
     empty.shell("n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file")
     for node in ("n2", "n3"):
-        empty.shell("n1", supply("docker image shop:1", "n1", node, empty.cluster("n1")))
+        empty.shell("n1", spell_supply("docker image shop:1", "n1", node, empty.cluster("n1")))
     values = "--env image=shop:1 --env nodes=n1 --env port=8090 --env container_args=--init"
     empty.make(
         "prod/svc/shop",

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from osvc_ha import PROGRAM
-from osvc_ha.admin.install.places import site_drivers
+from osvc_ha.admin.install.places import list_site_drivers
 from tests.support.clusters.driver_services import ALONE, Services
 from tests.support.clusters.ha_lab import HaLab
 
@@ -31,7 +31,7 @@ GUARD = next(
 ).replace("haredis", "hafollow")
 PACKAGE = Path(__file__).parents[2] / "osvc_ha"
 # resource.app.haredis and the like: all that are installed.
-DRIVERS = [name[:-3].replace("/", ".") for name in site_drivers(PACKAGE)]
+DRIVERS = [name[:-3].replace("/", ".") for name in list_site_drivers(PACKAGE)]
 # Its arguments are modules of drivers. driver_class is the agent's own way from there to the class.
 MAKE = """
 import importlib, json, sys, time

@@ -18,7 +18,7 @@ from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster
 
-from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_relay_heartbeat, supply
+from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_relay_heartbeat, spell_supply
 from .memory import find_shortages
 from .profiles import Names
 
@@ -134,7 +134,7 @@ class Report(NamedTuple):
         return {"services": services, "harmed": self.harmed, "down": self.down, "findings": findings}
 
 
-def report_of(forecast: Forecast, without: Optional[str] = None) -> Report:
+def make_report(forecast: Forecast, without: Optional[str] = None) -> Report:
     """Audit the loss of each living node and of a link; or only that of one node."""
     cluster = forecast.cluster
     faults = (without,) if without else (*cluster.alive(), LINK)
@@ -287,7 +287,7 @@ def _find_supply_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
         lacking = [node for node in examined if need in known.lacks[node]]
         source = next((node for node in examined if node not in lacking), "NODE")
         for node in lacking:
-            yield f"{node} lacks the {need}", supply(need, source, node, forecast.cluster)
+            yield f"{node} lacks the {need}", spell_supply(need, source, node, forecast.cluster)
     for need in filter(forecast.is_built, needs):
         yield f"the {need} is only built, so a new node cannot fetch it", forecast.spell_edit(path, "name an image from a registry")
 

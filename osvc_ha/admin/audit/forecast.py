@@ -237,7 +237,7 @@ class Forecast:
         heir = next((node for node in standbys if not self._list_lacking(path, node)), None)
         if heir is None:
             need = self._list_lacking(path, standbys[0])[0]
-            return _make_stop(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster))
+            return _make_stop(f"{standbys[0]} lacks the {need}", spell_supply(need, lost, standbys[0], self.cluster))
         for parent in profile.parents:
             if not self._is_parent_up(parent, heir, lost):
                 others = " ".join(other for other in profile.parents if other != parent)
@@ -350,7 +350,7 @@ def spell_relay_heartbeat(cluster: Cluster) -> str:
     return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
 
 
-def supply(need: str, source: str, node: str, cluster: Cluster) -> str:
+def spell_supply(need: str, source: str, node: str, cluster: Cluster) -> str:
     """Return the command that gives a node one of ``Profile.needs``. A node need not let its own root in by ssh."""
     first, _, rest = need.partition(" ")
     kind, _, name = rest.partition(" ")

@@ -12,7 +12,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import Any, Dict, Optional, Set, Tuple
 
-from osvc_ha.admin.doctor.parsing import longest_timeout
+from osvc_ha.admin.doctor.parsing import find_longest_timeout
 from osvc_ha.admin.operations.asking import ask_services
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.monitors import at, reports_in
@@ -108,7 +108,7 @@ def _read_heartbeat_fields(cluster: Cluster, host: Host) -> Mapping[str, Any]:
         config = Sec("", host).config_of(CLUSTER[cluster.agent])
         ready_seconds = parse_seconds(node_section("node", host).get("ready_period", "")) or READY_SECONDS
         return {
-            "takeover": math.ceil(longest_timeout(config, cluster.local) + ready_seconds),
+            "takeover": math.ceil(find_longest_timeout(config, cluster.local) + ready_seconds),
             "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),
         }
     return {}

@@ -25,8 +25,8 @@ from osvc_ha.admin.doctor.network import read_links
 from osvc_ha.admin.doctor.node import read_boot
 from osvc_ha.admin.doctor.node_ports import read_node_ports
 from osvc_ha.admin.doctor.runs import read_runs
-from osvc_ha.admin.doctor.unused import unused_values
-from osvc_ha.admin.doctor.used import Settings, Used, used_here
+from osvc_ha.admin.doctor.unused import find_unused_values
+from osvc_ha.admin.doctor.used import Settings, Used, read_used_keywords
 from osvc_ha.agents.config_files import dated_after
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, daemon_pid
@@ -74,13 +74,13 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         absent=absent,
         to_add={name: command(name) for name in absent},
         now=host.now(),
-        own_name=node.own_name(host, ""),
+        own_name=node.find_loopback_name(host),
         lists=does_podman_print_lists(host),
         # A copy has the date of the node that has changed it, whose clock may be a little ahead.
         postdated=dated_after(host.now() + GREAT),
     )
     with contextlib.suppress(ObserveError):
-        facts = replace(facts, sockets=_list_listening_sockets(), datagrams=node.datagrams(host))
+        facts = replace(facts, sockets=_list_listening_sockets(), datagrams=node.read_udp_ports(host))
     with contextlib.suppress(ObserveError):
         broken, old = install.driver_state(found)
         facts = replace(facts, drivers=broken, old_daemon=old)
@@ -115,8 +115,8 @@ def _add_used_facts(facts: Facts, used: Used, host: Host) -> Facts:
         rowless=tuple(keyword.usual for name in SYSTEMS for keyword in load_system(name).requires.programs if not keyword.row),
         kept=tuple(_list_secret_files([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
-        missing_accounts=tuple(node.missing_accounts(used)),
-        taken=node.taken(used, host),
+        missing_accounts=tuple(node.find_missing_accounts(used)),
+        taken=node.find_taken_ports(used, host),
         own=_ask_systems(facts.agent, used, host) if facts.agent else {},
     )
 
@@ -127,17 +127,17 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tu
     cluster = feed.read()
     config = om.cluster_config()
     listeners = discover(cluster, ())
-    agent = parsing.from_cluster(cluster, config, listeners, TYPES)
+    agent = parsing.make_agent_facts(cluster, config, listeners, TYPES)
     if om.version == "3":
-        agent = parsing.from_v3(agent, feed.status, config)
+        agent = parsing.add_status_of_v3(agent, feed.status, config)
     else:
         written = {**config.get("node", {}), **om.read_node_config().get("node", {})}
         ready, grace, split = (om.evaluate_node_keyword(name, written) or default for name, default in DEFAULTS_2.items())
-        agent = parsing.from_v2(agent, feed.status, NodeFacts(ready=parse_seconds(ready), grace=parse_seconds(grace), split=split))
+        agent = parsing.add_status_of_v2(agent, feed.status, NodeFacts(ready=parse_seconds(ready), grace=parse_seconds(grace), split=split))
         # Not evaluated: om shows a default of 10, but the daemon takes half the number of CPUs, and at least 2.
         parallel = written.get("max_parallel", "")
         agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
-    used = used_here(cluster, feed.evaluated, settings)
+    used = read_used_keywords(cluster, feed.evaluated, settings)
     # The firewall's rules also have the last known addresses of silent nodes.
     addressed = Source(None, "", host, feed).read()
     problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
@@ -152,7 +152,7 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tu
         unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
         backups=tuple(judge_backups(cluster, used.services, host)),
         certificates=tuple(gather_certificates(cluster, used.services, host)),
-        unused=unused_values(cluster),
+        unused=find_unused_values(cluster),
         runs=read_runs(cluster, host),
         labels=tuple(dict.fromkeys(problem.message for problem in problems if not problem.shared)),
         shared_ports=tuple(problem.message for problem in problems if problem.shared),

@@ -6,7 +6,7 @@ import shlex
 import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Dict, FrozenSet, Tuple
+from typing import Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Boot, Taken
 from osvc_ha.admin.doctor.used import Keywords, Used
@@ -30,14 +30,17 @@ UDP = (Path("/proc/net/udp"), Path("/proc/net/udp6"))
 # A name that no container has. Only the form of Podman's answer matters.
 
 
-def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
+def find_taken_ports(used: Used, host: Host) -> Tuple[Taken, ...]:
     """Return the ports of our servers that a systemd unit uses: those of resources here, else the default ones."""
     found = []
     for system in map(load_system, SYSTEMS):
         here = used.services.get(system.name, {})
-        wanted = [(path, keywords) for path, several in here.items() for keywords in several if launches(keywords)]
-        usual = [("", {keyword.name: keyword.default for keyword in system.keywords})]
-        for service, keywords in wanted or ([] if here else usual):
+        wanted: list[Tuple[Optional[str], Keywords]]
+        if here:
+            wanted = [(path, keywords) for path, several in here.items() for keywords in several if launches_server(keywords)]
+        else:
+            wanted = [(None, {keyword.name: keyword.default for keyword in system.keywords})]
+        for service, keywords in wanted:
             for asked in system.requires.ports:
                 port = keywords.get(asked.keyword, "")
                 by = holder(int(port), host) if port.isascii() and port.isdigit() else None
@@ -46,7 +49,7 @@ def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
     return tuple(found)
 
 
-def missing_accounts(used: Used) -> Iterator[str]:
+def find_missing_accounts(used: Used) -> Iterator[str]:
     """Yield the accounts that a server would run as, and that this node lacks."""
     users = {keywords.get("user", "") for several in used.resources.values() for keywords in several if runs_packages(keywords)}
     for user in sorted(name for name in users if name and not name.isdecimal()):
@@ -56,7 +59,7 @@ def missing_accounts(used: Used) -> Iterator[str]:
             yield user
 
 
-def launches(keywords: Keywords) -> bool:
+def launches_server(keywords: Keywords) -> bool:
     """Does the resource run its server itself, and not in a container?"""
     try:
         return truth(keywords.get("launch", "true"))
@@ -66,46 +69,46 @@ def launches(keywords: Keywords) -> bool:
 
 def runs_packages(keywords: Keywords) -> bool:
     """Does the resource run a program of this node, under an account of this node?"""
-    return launches(keywords) and not keywords.get("image")
+    return launches_server(keywords) and not keywords.get("image")
 
 
-def own_name(host: Host, address: str) -> Tuple[str, str]:
-    """Return the line of /etc/hosts that maps this node's name to a loopback address, and the command that changes it; "" and "" without
-    one.
+def find_loopback_name(host: Host, address: Optional[str] = None) -> Optional[Tuple[str, str]]:
+    """Return the line of /etc/hosts that maps this node's name to a loopback address, and the command that changes it; None without one.
 
-    address: the node's address for the other nodes, "" if unknown.
+    address: the node's address for the other nodes, if it is known.
     """
     name = local_name()
-    for number, line in enumerate(_lines(host), 1):
+    for number, line in enumerate(_read_hosts_lines(host), 1):
         words = line.partition("#")[0].split()
         if name in (word.lower() for word in words[1:]):
             if not words[0].startswith("127.") and words[0] != "::1":
-                return "", ""
-            new = address or _first_address(host) or "<an address of this node>"
+                return None
+            new = address or _find_first_address(host) or "<an address of this node>"
             # Names like localhost stay in this line.
             kept = [word for word in words[1:] if word.startswith(("localhost", "ip6-"))]
             moved = " ".join([new, *(word for word in words[1:] if word not in kept)])
-            text = "\\n".join(filter(None, (" ".join([words[0], *kept]) if kept else "", moved)))
+            staying = " ".join([words[0], *kept])
+            text = f"{staying}\\n{moved}" if kept else moved
             return " ".join(words), f"sed -i {shlex.quote(f'{number}s/.*/{text}/')} {HOSTS}"
-    return "", ""
+    return None
 
 
-def _lines(host: Host) -> Iterator[str]:
+def _read_hosts_lines(host: Host) -> Iterator[str]:
     try:
         yield from (host.read(HOSTS, lossy=True) or "").splitlines()
     except ObserveError:
         return
 
 
-def _first_address(host: Host) -> str:
+def _find_first_address(host: Host) -> Optional[str]:
     try:
         words = host.run(["hostname", "-I"]).out.split()
     except ApplyError:
-        return ""
-    return words[0] if words else ""
+        return None
+    return words[0] if words else None
 
 
-def datagrams(host: Host) -> FrozenSet[int]:
+def read_udp_ports(host: Host) -> FrozenSet[int]:
     """Return the UDP ports in use. ObserveError when they cannot be read."""
     tables = [host.read(path) for path in UDP]
     if tables[0] is None:
@@ -121,12 +124,14 @@ SECONDS = 15.0
 
 
 def read_boot(agent: AgentFacts, host: Host) -> Boot:
-    """Return what cannot be read stays unknown."""
+    """Read how this node starts its agent, and whom it reaches. What cannot be read stays unknown."""
     peers = [name for name in agent.nodes if name != agent.local]
-    refusals = of_each(lambda name: _refusal(name, host), peers)
-    shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
+    refusals = of_each(lambda name: _find_ssh_refusal(name, host), peers)
+    shown = _read_output(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
     unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
-    active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{vpn}.service" for vpn in VPNS)), host)
+    active = _read_output(
+        ("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{vpn}.service" for vpn in VPNS)), host
+    )
     stored = read_cluster_certificate(host) if agent.kind == "3" else None
     return Boot(
         after=tuple(unit.get("After", "").split()) if unit.get("LoadState") == "loaded" else None,
@@ -135,27 +140,28 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
         ssh={name: why for name, why in refusals.items() if why},
         has_ssh=shutil.which("ssh") is not None,
         stored_names=dns_names(stored or ""),
-        served_names=dns_names(_served(host)) if stored else None,
+        served_names=dns_names(_read_served_certificate(host)) if stored else None,
     )
 
 
-def _refusal(node: str, host: Host) -> str:
+def _find_ssh_refusal(node: str, host: Host) -> Optional[str]:
+    """Return why root does not reach a node by ssh; None if it does."""
     try:
         done = host.run(ssh.spell_command(node, ["true"]), SECONDS)
     except HaError as error:
         return str(error)
-    return done.words.splitlines()[-1].strip() if done.code else ""
+    return done.words.splitlines()[-1].strip() if done.code else None
 
 
-def _served(host: Host) -> str:
-    """Agent 3 copies its certificate there when it starts."""
+def _read_served_certificate(host: Host) -> str:
+    """Return the certificate that agent 3 serves, which it copies to a file when it starts; "" if that cannot be read."""
     try:
         return host.read(find_agent().socket.parents[1] / "certs" / "certificate_chain") or ""
     except HaError:
         return ""
 
 
-def _said(argv: Sequence[str], host: Host) -> str:
+def _read_output(argv: Sequence[str], host: Host) -> str:
     """Return the output; "" when the program fails or is missing."""
     try:
         done = host.run(argv, SECONDS)

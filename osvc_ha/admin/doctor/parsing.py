@@ -26,7 +26,7 @@ GROUPS = ("app", "disk", "fs")
 ARBITRATOR_SECONDS = 5.0
 
 
-def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Collection[str]) -> AgentFacts:
+def make_agent_facts(cluster: Cluster, config: Sections, found: Discovery, types: Collection[str]) -> AgentFacts:
     """Return the part that is the same for both agents.
 
     config: the cluster's. found: the L4 listeners. types: those of our drivers for 2.1.
@@ -62,7 +62,7 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
     )
 
 
-def longest_timeout(config: Sections, local: str) -> float:
+def find_longest_timeout(config: Sections, local: str) -> float:
     """Return the seconds after which a silent peer counts as dead. config: the cluster's."""
     timeouts = (read_heartbeat(keys, local).timeout for name, keys in config.items() if name.startswith("hb#"))
     return max(timeouts, default=Heartbeat().timeout)
@@ -137,7 +137,7 @@ def _list_systems_in(config: Sections) -> Iterator[str]:
                 yield "follow" if watch else system
 
 
-def from_v2(facts: AgentFacts, status: Mapping[str, Any], own: NodeFacts) -> AgentFacts:
+def add_status_of_v2(facts: AgentFacts, status: Mapping[str, Any], own: NodeFacts) -> AgentFacts:
     """Add what only 2.1's status contains. own: this node's timers and split action, as 2.1 reports none. May raise ObserveError."""
     where = "agent 2.1 status: monitor"
     entries = some(some(status, "agent 2.1 status: ", "monitor"), where, "nodes")
@@ -197,7 +197,7 @@ def _read_update_time(about: Mapping[str, Any]) -> float:
     return float(stamp) if isinstance(stamp, (int, float)) else 0.0
 
 
-def from_v3(facts: AgentFacts, status: Mapping[str, Any], config: Sections) -> AgentFacts:
+def add_status_of_v3(facts: AgentFacts, status: Mapping[str, Any], config: Sections) -> AgentFacts:
     """Add what only 3's status contains, for every node that it hears. May raise ObserveError."""
     where = "agent 3 status: cluster.node"
     entries = some(some(status, "agent 3 status: ", "cluster"), "agent 3 status: cluster", "node")

@@ -9,7 +9,7 @@ from typing import List
 from osvc_ha.admin.doctor import examine
 from osvc_ha.admin.doctor.fixing import Findings
 from osvc_ha.admin.doctor.gather import gather
-from osvc_ha.admin.doctor.used import Used, used_here
+from osvc_ha.admin.doctor.used import Used, read_used_keywords
 from osvc_ha.admin.install.places import find_places
 from osvc_ha.agents.feed import local_name
 from osvc_ha.agents.om import sections_in
@@ -43,7 +43,7 @@ def plan_resources(templates: Sequence[str], host: Host) -> Used:
     names = {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
     objects = {path: Object(path, (local,), {}, config=template_of(name, host)) for path, name in names.items()}
     cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
-    return used_here(cluster, evaluate_snapshot(cluster), {})
+    return read_used_keywords(cluster, evaluate_snapshot(cluster), {})
 
 
 @answerable

@@ -21,7 +21,7 @@ READ = (MAX_AGE, "metrics_dir", *MARKS)
 REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 
-def unused_values(cluster: Cluster) -> Tuple[str, ...]:
+def find_unused_values(cluster: Cluster) -> Tuple[str, ...]:
     """Return a sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
     ours = (service for _, service in sorted(cluster.objects.items()) if list_resources(service.config))
     return tuple(sentence for service in ours for sentence in _describe_unused_values(service))

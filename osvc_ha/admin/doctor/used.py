@@ -46,7 +46,9 @@ class Used:
         return tuple(value for keywords in every for key, value in keywords.items() if value and key.endswith(SECRET_KEYS))
 
 
-def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], settings: Settings, systems: Collection[str] = SYSTEMS) -> Used:
+def read_used_keywords(
+    cluster: Cluster, evaluated: Callable[[str, str], Keywords], settings: Settings, systems: Collection[str] = SYSTEMS
+) -> Used:
     """Read the keywords. evaluated: (service, resource) -> its section, evaluated for this node; may raise an HaError.
 
     systems: the systems to read.

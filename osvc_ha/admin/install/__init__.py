@@ -11,7 +11,7 @@ from typing import Callable, Dict, Optional, Tuple
 
 from osvc_ha import __version__
 from osvc_ha.admin.install import client, drivers
-from osvc_ha.admin.install.places import AgentPython, agent_python, find_places
+from osvc_ha.admin.install.places import AgentPython, find_agent_python, find_places
 from osvc_ha.admin.install.plan import describe_foreign_files, desired, desired_gone, list_notes, plan
 from osvc_ha.admin.install.state import Actual, Desired, Places
 from osvc_ha.agents.feed import Feed
@@ -61,7 +61,7 @@ class Answer:
 
 def find_node(host: Host) -> Node:
     """Find the agent and all paths. HaError when the agent cannot be identified."""
-    python = agent_python(host)
+    python = find_agent_python(host)
     om = find_om(host, python.root)
     places = find_places()
     if om is None or om.version != "2.1":

@@ -30,7 +30,7 @@ class AgentPython:
     path: str = ""
 
 
-def agent_python(host: Host) -> AgentPython:
+def find_agent_python(host: Host) -> AgentPython:
     """Return what ``om`` of 2.1 would use, installed or not. A shell reads the agent's defaults file, because that is a shell script.
 
     ObserveError when that fails.
@@ -48,21 +48,22 @@ def agent_python(host: Host) -> AgentPython:
 def find_places() -> Places:
     """Return the distribution's files for a node. ConfigError when a part is missing."""
     package = Path(osvc_ha.__file__).resolve().parent
-    share = next((place for place in _shares(package) if (place / "hooks" / "placement").is_file()), None)
+    share = next((place for place in _list_share_folders(package) if (place / "hooks" / "placement").is_file()), None)
     if share is None:
-        raise ConfigError(
-            f"no hooks found in {', '.join(map(str, _shares(package)))}; install osvc-ha with pip, from a checkout or a wheel"
-        )
-    program = next((file for file in _programs() if os.access(file, os.X_OK)), None)
+        searched = ", ".join(map(str, _list_share_folders(package)))
+        raise ConfigError(f"no hooks found in {searched}; install osvc-ha with pip, from a checkout or a wheel")
+    program = next((file for file in _list_program_paths() if os.access(file, os.X_OK)), None)
     if program is None:
-        raise ConfigError(f"program osvc-ha not found in {', '.join(str(file.parent) for file in _programs())}; install it with pip")
-    files = sorted(_below(share, "hooks", "service_templates/2.1", "service_templates/3"))
+        raise ConfigError(
+            f"program osvc-ha not found in {', '.join(str(file.parent) for file in _list_program_paths())}; install it with pip"
+        )
+    files = sorted(_list_files_below(share, "hooks", "service_templates/2.1", "service_templates/3"))
     # The pages that messages name as docs/…. One link is enough, because no program imports them.
     manual = ["docs", "CHANGELOG.md"] if (share / "docs" / "install.md").is_file() else []
-    return Places(program, package, share, (*manual, *files), site_drivers(package), command=_command())
+    return Places(program, package, share, (*manual, *files), list_site_drivers(package), command=_choose_command_link())
 
 
-def site_drivers(package: Path) -> Dict[str, str]:
+def list_site_drivers(package: Path) -> Dict[str, str]:
     """Return the drivers for agent 2.1: ``resource/app/haredis.py`` -> its file below ``package``.
 
     A system without one has the common driver.
@@ -74,26 +75,26 @@ def site_drivers(package: Path) -> Dict[str, str]:
     return dict(sorted({**own, **common}.items()))
 
 
-def _shares(package: Path) -> Tuple[Path, ...]:
+def _list_share_folders(package: Path) -> Tuple[Path, ...]:
     # A checkout has newer hooks than the copies of an earlier install.
     checkout = (package.parent,) if (package.parent / "setup.cfg").is_file() else ()
     # As root, Debian's Python installs data in /usr/local, although its prefix is /usr.
     return (*checkout, *(Path(root, "share", "osvc-ha") for root in dict.fromkeys((sysconfig.get_path("data"), sys.prefix))))
 
 
-def _programs() -> Tuple[Path, ...]:
+def _list_program_paths() -> Tuple[Path, ...]:
     # Do not resolve the link: a virtualenv's python links to one without osvc_ha.
     beside = (Path(sys.executable).parent, Path(sysconfig.get_path("scripts")))
     return tuple(folder.absolute() / "osvc-ha" for folder in dict.fromkeys(beside))
 
 
-def _command() -> Optional[Path]:
+def _choose_command_link() -> Optional[Path]:
     """Return the path of a link for shells, because a virtualenv is not on PATH. None if a program of that name exists there."""
     ours = COMMAND.is_symlink() and Path(os.readlink(COMMAND)).is_relative_to(STABLE)
     return COMMAND if ours or not os.path.lexists(COMMAND) else None
 
 
-def _below(share: Path, *folders: str) -> Iterator[str]:
+def _list_files_below(share: Path, *folders: str) -> Iterator[str]:
     for folder in folders:
         for file in (share / folder).glob("*"):
             if file.is_file() and not file.name.startswith((".", "__")) and file.suffix != ".pyc":

@@ -82,7 +82,7 @@ class Creation(NamedTuple):
         return list_creation_words(self.path, f"{folder}/{self.kind.template}.conf", self.values, keywords)
 
 
-def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:
+def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:
     """List a service after those that it needs. templates: by name. ConfigError for what would certainly fail."""
     kind = KINDS[name]
     if not PATH.match(path):
@@ -194,7 +194,7 @@ def _has_system(service: Object, system: str) -> bool:
     return any(is_of(system, keys) for keys in service.config.values())
 
 
-def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
+def assign_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
     """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
     used = open_ports | set(list_claimed_ports(cluster))
     etcd_port = None

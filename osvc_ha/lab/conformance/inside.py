@@ -13,7 +13,7 @@ from typing import Optional, Tuple
 
 import osvc_ha
 from osvc_ha import PROGRAM
-from osvc_ha.admin.install.places import site_drivers
+from osvc_ha.admin.install.places import list_site_drivers
 from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.addresses import address_of
@@ -40,7 +40,7 @@ def find_own_address() -> str:
 
 def _find_driver_group(system: str) -> str:
     """Return the driver group of a system on agent 2.1: the folder of its driver."""
-    drivers = map(PurePath, site_drivers(Path(osvc_ha.__file__).parent))
+    drivers = map(PurePath, list_site_drivers(Path(osvc_ha.__file__).parent))
     return next(file.parent.name for file in drivers if file.stem == f"ha{system}")
 
 

@@ -5,7 +5,7 @@ from itertools import permutations
 import pytest
 
 from osvc_ha.admin.doctor.planned import template_of
-from osvc_ha.admin.operations.creation import KINDS, creations, with_ports
+from osvc_ha.admin.operations.creation import KINDS, assign_ports, list_creations
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
@@ -25,7 +25,7 @@ def create(pytestconfig, objects):
 
     def make(kind, path, open_ports=(), nodes_of_cluster=("n1", "n2"), agent="3", **values):
         cluster = Cluster("lab", "id", "n1", {name: Node(name, True) for name in nodes_of_cluster}, dict(objects), agent=agent)
-        planned = with_ports(creations(kind, path, values, cluster, templates), cluster, templates, set(open_ports))
+        planned = assign_ports(list_creations(kind, path, values, cluster, templates), cluster, templates, set(open_ports))
         new = [creation for creation in planned if not creation.exists]
         objects.update({creation.path: creation.planned(templates[creation.kind.template], cluster.nodes) for creation in new})
         return {creation.path: creation.values for creation in new}

@@ -82,7 +82,7 @@ def test_it_runs_as_a_resource(marker: System[Any, Any, Any]) -> None:
 def test_agent_2_gets_a_driver_for_it(marker: System[Any, Any, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     """`osvc-ha install` links the common driver by the system's name, and the agent finds its class and keywords there."""
     monkeypatch.setattr(places, "SYSTEMS", registry.SYSTEMS)
-    source = TREE / "osvc_ha" / places.site_drivers(TREE / "osvc_ha")["resource/app/hamarker.py"]
+    source = TREE / "osvc_ha" / places.list_site_drivers(TREE / "osvc_ha")["resource/app/hamarker.py"]
     told: dict[str, Any] = {}
     keys = SimpleNamespace(register_driver=lambda group, basename, name, keywords: told.update({f"{group}.{basename}": keywords}))
     stand_ins: dict[str, dict[str, Any]] = {

@@ -21,7 +21,7 @@ def check_own_name(facts: Facts) -> Finding:
 
     Debian's installer maps a machine's name to 127.0.1.1. Agent 3 then sends its heartbeats from there (daemon/hb/hbucast/hbtx.go).
     """
-    if facts.own_name is None or not facts.own_name[0]:
+    if facts.own_name is None:
         return ok("resolves to an address that the other nodes can reach, or is not in /etc/hosts")
     line, fix = facts.own_name
     if facts.agent is None or facts.agent.kind == "3":

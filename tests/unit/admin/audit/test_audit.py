@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.admin.audit.findings import LINK, report_of
+from osvc_ha.admin.audit.findings import LINK, make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
@@ -58,7 +58,7 @@ class World:
         return cluster, from_configs(cluster)._replace(**self.known)
 
     def report(self):
-        return report_of(Forecast(*self.read()))
+        return make_report(Forecast(*self.read()))
 
     def row(self, path=SHOP):
         return [effect.outcome for effect in self.report().effects[path].values()]

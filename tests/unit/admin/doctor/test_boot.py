@@ -8,7 +8,7 @@ import pytest
 from osvc_ha.admin.doctor import examine, fixing, parsing
 from osvc_ha.admin.doctor.facts import Boot
 from osvc_ha.admin.doctor.fixing import fixes_in
-from osvc_ha.admin.doctor.unused import unused_values
+from osvc_ha.admin.doctor.unused import find_unused_values
 from osvc_ha.admin.install.state import rejoin_section
 from osvc_ha.cli import doctor
 from osvc_ha.cluster.listeners import Discovery
@@ -97,12 +97,12 @@ def service_on(count, default, env=None):
 )
 def test_flex_min_should_be_the_majority(count, default, wanted):
     """Only for a service that runs on all its nodes."""
-    assert parsing.from_cluster(service_on(count, default), {}, Discovery(()), ()).majorities == wanted
+    assert parsing.make_agent_facts(service_on(count, default), {}, Discovery(()), ()).majorities == wanted
 
 
 def test_a_setting_of_the_server_is_no_unused_value():
     """That of another system is."""
-    [said] = unused_values(service_on(3, {}, {"redis.maxmemory": "1gb", "mongod.quiet": "true"}))
+    [said] = find_unused_values(service_on(3, {}, {"redis.maxmemory": "1gb", "mongod.quiet": "true"}))
     assert "mongod.quiet" in said
 
 

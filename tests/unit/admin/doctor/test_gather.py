@@ -130,4 +130,4 @@ def test_sockets_that_cannot_be_read_are_not_called_free(host: Host, monkeypatch
 def test_only_a_server_on_the_node_needs_an_account_there():
     """A container has its own accounts, and a number needs none."""
     resources = ({"user": "root"}, {"user": "absent"}, {"user": "4711"}, {"user": ""}, {"user": "inside", "launch": "false"})
-    assert list(node.missing_accounts(Used({}, {"mongo": resources}))) == ["absent"]
+    assert list(node.find_missing_accounts(Used({}, {"mongo": resources}))) == ["absent"]

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.admin.doctor import node, parsing
-from osvc_ha.admin.doctor.unused import unused_values
+from osvc_ha.admin.doctor.unused import find_unused_values
 from osvc_ha.admin.doctor.used import Used
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
@@ -35,9 +35,9 @@ def test_a_misspelt_value_is_named_with_the_right_one() -> None:
         # Agent 2.1 keeps the comments of a section as `comment`.
         "env": {"port": "6379", "prot": "6380", "osvc.l4.port": "1", "comment": "The port."},
     }
-    assert unused_values(cluster_of(config)) == ("prod/svc/cache: prot=6380 in its [env] is not used; did you mean port?",)
+    assert find_unused_values(cluster_of(config)) == ("prod/svc/cache: prot=6380 in its [env] is not used; did you mean port?",)
     config["env"].update({"prot": "{env.port}", "my_password": "hunter2"})
-    assert "hunter2" not in " ".join(unused_values(cluster_of(config)))
+    assert "hunter2" not in " ".join(find_unused_values(cluster_of(config)))
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_the_templates_have_no_value_that_nothing_uses(template: Path) -> None:
     parser = RawConfigParser(default_section="", strict=False, delimiters=("=",), inline_comment_prefixes=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign]
     parser.read_string(template.read_text())
-    assert unused_values(cluster_of({name: dict(parser.items(name)) for name in parser.sections()})) == ()
+    assert find_unused_values(cluster_of({name: dict(parser.items(name)) for name in parser.sections()})) == ()
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_the_line_that_hides_this_node_is_named(monkeypatch: pytest.MonkeyPatch,
     file = tmp_path / "hosts"
     file.write_text(hosts)
     monkeypatch.setattr(node, "HOSTS", file)
-    found, fix = node.own_name(Host(), "10.0.0.5")
+    found, fix = node.find_loopback_name(Host(), "10.0.0.5") or ("", "")
     assert found == line
     if fix:
         subprocess.run(["sh", "-c", fix], check=True)
@@ -100,11 +100,11 @@ def test_a_port_of_ours_that_a_unit_holds_is_known(monkeypatch: pytest.MonkeyPat
     asked: list[int] = []
 
     monkeypatch.setattr(node, "holder", lambda port, host: asked.append(port))
-    node.taken(Used({}), Host())
+    node.find_taken_ports(Used({}), Host())
     assert asked == [2379, 27017, 5432, 8008, 6432, 5432, 6379, 26379]
     asked.clear()
     services = {"redis": {"a": ({"port": "7000", "sentinel_port": "7001", "launch": "true"}, {"port": "8000", "launch": "false"})}}
-    node.taken(Used({}, services=services), Host())
+    node.find_taken_ports(Used({}, services=services), Host())
     assert asked == [2379, 27017, 5432, 8008, 6432, 5432, 7000, 7001]
 
 
@@ -113,7 +113,7 @@ def test_what_is_stopped_on_purpose_is_known() -> None:
     config = {"app#1": {"start": "/usr/share/osvc-ha/bin/osvc-ha resource follow start"}}
     for avail, idle in (("up", False), ("warn", False), ("down", True)):
         cluster = cluster_of(config, avail)
-        assert parsing.from_cluster(cluster, {}, discover(cluster, ()), ()).idle is idle
+        assert parsing.make_agent_facts(cluster, {}, discover(cluster, ()), ()).idle is idle
 
 
 def test_podman_counts_where_it_is_used() -> None:
@@ -121,7 +121,7 @@ def test_podman_counts_where_it_is_used() -> None:
     for processes, used in (("true", ()), ("false", ("prod/svc/cache",))):
         config = {"container#1": {"type": "podman", "disable": "{env.processes}"}, "env": {"processes": processes}}
         cluster = cluster_of(config)
-        assert parsing.from_cluster(cluster, {}, discover(cluster, ()), ()).podman == used
+        assert parsing.make_agent_facts(cluster, {}, discover(cluster, ()), ()).podman == used
 
 
 def test_both_agents_tell_which_arbitrators_have_a_vote() -> None:
@@ -130,7 +130,7 @@ def test_both_agents_tell_which_arbitrators_have_a_vote() -> None:
     old, new = (json.loads((samples / name).read_text()) for name in ("v2_failover.json", "opensvc3/settled.json"))
     old["monitor"]["nodes"]["n1"]["arbitrators"] = {"arbitrator#a": {"name": "x", "status": "down"}}
     cluster = cluster_of({})
-    facts = parsing.from_cluster(cluster, {}, discover(cluster, ()), ())
-    assert parsing.from_v2(facts, old, parsing.NodeFacts()).nodes["n1"].votes == {"a": "down"}
+    facts = parsing.make_agent_facts(cluster, {}, discover(cluster, ()), ())
+    assert parsing.add_status_of_v2(facts, old, parsing.NodeFacts()).nodes["n1"].votes == {"a": "down"}
     new["cluster"]["node"]["n1"]["status"]["arbitrators"] = {"a": {"url": "x", "status": "up", "weight": 1}}
-    assert parsing.from_v3(facts, new, {}).nodes["n1"].votes == {"a": "up"}
+    assert parsing.add_status_of_v3(facts, new, {}).nodes["n1"].votes == {"a": "up"}

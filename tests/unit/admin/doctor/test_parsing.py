@@ -38,14 +38,14 @@ def sample(name: str) -> Any:
 def v2() -> AgentFacts:
     """Of three nodes under 2.1."""
     cluster = cluster_from_v2(sample("v2_failover.json"), {}, "n1")
-    return parsing.from_cluster(cluster, CONFIG, discover(cluster, ()), TYPES)
+    return parsing.make_agent_facts(cluster, CONFIG, discover(cluster, ()), TYPES)
 
 
 @pytest.fixture
 def v3() -> AgentFacts:
     """Of three nodes under 3."""
     cluster = cluster_from_v3(sample("opensvc3/settled.json"), {}, "n1")
-    return parsing.from_cluster(cluster, CONFIG, discover(cluster, ()), TYPES)
+    return parsing.make_agent_facts(cluster, CONFIG, discover(cluster, ()), TYPES)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_the_clusters_config_is_understood(v2: AgentFacts) -> None:
 
 def test_agent_2_1_tells_versions_and_ports(v2: AgentFacts) -> None:
     """And ready_period of this node alone, which `om` was asked for."""
-    found = parsing.from_v2(v2, sample("v2_failover.json"), NodeFacts(ready=2.0, split="crash"))
+    found = parsing.add_status_of_v2(v2, sample("v2_failover.json"), NodeFacts(ready=2.0, split="crash"))
     assert {name: node.version for name, node in found.nodes.items()} != {}
     assert all(node.version for node in found.nodes.values())
     assert (found.nodes["n1"].ready, found.nodes["n2"].ready) == (2.0, None)
@@ -80,7 +80,7 @@ def test_agent_3_tells_the_settings_of_every_node(v3: AgentFacts) -> None:
     status = sample("opensvc3/settled.json")
     # The sample was cut there; the port is a string in the real one.
     status["cluster"]["node"]["n1"]["daemon"]["listener"] = {"port": "1215"}
-    found = parsing.from_v3(v3, status, CONFIG)
+    found = parsing.add_status_of_v3(v3, status, CONFIG)
     assert {node.version[:2] for node in found.nodes.values()} == {"v3"}
     assert all(node.ready is not None and 1 <= node.ready <= 60 for node in found.nodes.values())
     assert all(node.split in ("crash", "reboot", "disabled") for node in found.nodes.values())
@@ -100,7 +100,7 @@ def test_what_a_service_runs_is_seen_on_both() -> None:
         "root/svc/e": {"disk#0": {"type": "hadrbd"}, "fs#1": {"type": "ext4"}, "fs#1volume": {"type": "havolumes"}},
     }
     cluster = Cluster("1", "c", "n1", {}, {path: Object(path, (), {}, config=config) for path, config in objects.items()})
-    found = parsing.from_cluster(cluster, {}, discover(cluster, ()), TYPES)
+    found = parsing.make_agent_facts(cluster, {}, discover(cluster, ()), TYPES)
     assert found.systems == ("drbd", "follow", "haproxy", "redis", "volumes")
     assert found.fenced == ("root/svc/c",)
     assert found.secret_files == ("/etc/x",)
@@ -112,7 +112,7 @@ def test_a_config_is_withheld_only_if_a_living_node_has_it() -> None:
     made = {"root/svc/far": ("n2", {}), "root/svc/dead": ("n3", {}), "root/svc/read": ("n2", {"DEFAULT": {"nodes": "n2"}})}
     objects = {path: Object(path, (node,), {node: Instance(node, "up")}, config=config) for path, (node, config) in made.items()}
     cluster = Cluster("1", "c", "n1", nodes, objects)
-    assert parsing.from_cluster(cluster, {}, discover(cluster, ()), TYPES).withheld == ("root/svc/far",)
+    assert parsing.make_agent_facts(cluster, {}, discover(cluster, ()), TYPES).withheld == ("root/svc/far",)
 
 
 def test_what_a_driver_of_2_1_would_make_is_known_by_its_type() -> None:
@@ -127,13 +127,13 @@ def test_what_a_driver_of_2_1_would_make_is_known_by_its_type() -> None:
     }
     objects = {path: Object(path, (), {}, config=config if path.endswith("a") else {}) for path in ("root/svc/a", "root/svc/b")}
     cluster = Cluster("1", "c", "n1", {}, objects)
-    found = parsing.from_cluster(cluster, {}, discover(cluster, ()), TYPES)
+    found = parsing.make_agent_facts(cluster, {}, discover(cluster, ()), TYPES)
     assert found.native == {"root/svc/a": {"app#1member": "haredis", "disk#0": "hadrbd"}}
 
 
 def test_the_resources_of_every_instance_are_known(v2: AgentFacts) -> None:
     """By node and service, as each node's agent made them."""
-    found = parsing.from_v2(v2, sample("v2_failover.json"), NodeFacts())
+    found = parsing.add_status_of_v2(v2, sample("v2_failover.json"), NodeFacts())
     assert {name: sorted(told) for name, told in found.resources.items()} == dict.fromkeys(
         ("n1", "n2", "n3"), ["root/svc/fo", "root/svc/probe"]
     )
@@ -155,7 +155,7 @@ def test_an_instance_that_was_not_looked_at_since_is_not_judged(v2: AgentFacts, 
     services = status["monitor"]["nodes"]["n2"]["services"]
     for part, values in change.items():
         services[part]["probe"].update(values)
-    found = parsing.from_v2(v2, status, NodeFacts())
+    found = parsing.add_status_of_v2(v2, status, NodeFacts())
     assert sorted(found.resources["n2"]) == ["root/svc/fo"]
     assert sorted(found.resources["n3"]) == ["root/svc/fo", "root/svc/probe"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from osvc_ha.admin.doctor.used import Used, used_here
+from osvc_ha.admin.doctor.used import Used, read_used_keywords
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ObserveError
 
@@ -34,7 +34,7 @@ def evaluated(path: str, rid: str) -> Mapping[str, str]:
 
 def test_the_keywords_are_those_of_the_resources_not_of_the_settings() -> None:
     """By section on 2.1, by environment on 3; what a section does not name has the default of its keyword; a disabled one is none."""
-    used = used_here(CLUSTER, evaluated, SETTINGS)
+    used = read_used_keywords(CLUSTER, evaluated, SETTINGS)
     assert [(one["bind"], one["haproxy"], one["credentials_dir"]) for one in used.all_of("haproxy")] == [
         ("10.0.0.1", "haproxy", "/etc/osvc_ha/credentials"),
         ("*", "haproxy", "/etc/other"),
@@ -60,6 +60,6 @@ def test_a_resource_that_cannot_be_evaluated_is_named() -> None:
             raise ObserveError("env.bind: no such key")
         return evaluated(path, rid)
 
-    used = used_here(CLUSTER, refuse, SETTINGS)
+    used = read_used_keywords(CLUSTER, refuse, SETTINGS)
     assert used.untold == {"haproxy": "app#1 of prod/svc/door: env.bind: no such key"}
     assert [one["credentials_dir"] for one in used.all_of("haproxy")] == ["/etc/other"]

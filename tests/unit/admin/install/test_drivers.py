@@ -12,7 +12,7 @@ import pytest
 
 from osvc_ha.admin.install import places as where
 from osvc_ha.admin.install.drivers import find_import_errors, list_users, read_first_seen, read_last_change, select_known_before
-from osvc_ha.admin.install.places import AgentPython, agent_python, find_places
+from osvc_ha.admin.install.places import AgentPython, find_agent_python, find_places
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
@@ -58,9 +58,9 @@ def test_the_agents_defaults_are_read_as_a_shell_reads_them(tmp_path: Path, host
     file = tmp_path / "opensvc"
     file.write_text("BASE=/opt\nexport OSVC_ROOT_PATH=\"$BASE/opensvc\"\nOSVC_PYTHON='/usr/bin/python3'\nPYTHONPATH=/opt/site\n")
     monkeypatch.setattr(where, "DEFAULTS", ("/nowhere/opensvc", str(file)))
-    assert agent_python(host) == AgentPython(Path("/opt/opensvc"), "/usr/bin/python3", "/opt/site")
+    assert find_agent_python(host) == AgentPython(Path("/opt/opensvc"), "/usr/bin/python3", "/opt/site")
     monkeypatch.setattr(where, "DEFAULTS", ("/nowhere/opensvc",))
-    assert agent_python(host) == AgentPython(Path("/usr/share/opensvc"), "python", "")
+    assert find_agent_python(host) == AgentPython(Path("/usr/share/opensvc"), "python", "")
 
 
 def test_this_very_distribution_is_found(host: Host) -> None:

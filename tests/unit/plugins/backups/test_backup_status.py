@@ -9,8 +9,8 @@ import pytest
 from osvc_ha.admin.doctor.backups import judge_backups
 from osvc_ha.admin.doctor.checks.services import check_backups as doctor
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
-from osvc_ha.admin.doctor.unused import unused_values
-from osvc_ha.admin.doctor.used import used_here
+from osvc_ha.admin.doctor.unused import find_unused_values
+from osvc_ha.admin.doctor.used import read_used_keywords
 from osvc_ha.cluster.backup_verdict import BACKUP, HOUR, Task, Verdict, read_max_age
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
@@ -74,7 +74,7 @@ def test_the_schedule_says_when_a_backup_is_missed(env, hours):
     """Unless backup_max_age does, which the doctor does not call unused."""
     task = {"task#backup": {"schedule": "{env.backup_schedule}"}} if env else {}
     cluster = cluster_with({"env": env, "app#1": {"type": "haredis"}, **task})
-    assert read_max_age(cluster.object(PATH)) == hours * HOUR and not unused_values(cluster)
+    assert read_max_age(cluster.object(PATH)) == hours * HOUR and not find_unused_values(cluster)
 
 
 @pytest.mark.parametrize("name", find_systems("backup"))
@@ -94,7 +94,7 @@ def test_status_and_doctor_name_a_backup_that_was_killed(name, tmp_path):
     history.write(config, BACKUP, running._replace(identity="of an earlier process"), host)
     assert health().status is Status.UP and "it was killed" in health().lines[0] and health(Status.DOWN) == Health(Status.DOWN)
 
-    used = used_here(cluster, lambda path, rid: cluster.object(path).config[rid], {})
+    used = read_used_keywords(cluster, lambda path, rid: cluster.object(path).config[rid], {})
     facts = Facts(AgentFacts("3", "n1", (), {}), backups=tuple(judge_backups(cluster, used.services, host)))
     assert "it was killed" in doctor(facts).found and doctor(facts).fix == f"osvc-ha backup {PATH}"
     assert doctor(replace(facts, backups=(judged(),))).found == f"{PATH}: last good backup 5 h ago, /b/7.rdb on n1"

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.admin.audit.findings import report_of
+from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.admin.doctor.planned import template_of
-from osvc_ha.admin.doctor.unused import unused_values
+from osvc_ha.admin.doctor.unused import find_unused_values
 from osvc_ha.admin.operations.folders import with_copy
 from osvc_ha.cluster.config_text import joined, text_of
 from osvc_ha.cluster.networks import NEEDS
@@ -174,7 +174,7 @@ def test_a_deploy_never_leads_back_to_older_data(change):
 def test_the_audit_knows_a_replicated_folder(way, behind, outcome):
     """A named volume too."""
     cluster = cluster_with(convert(STACK, replicate=(way,)))
-    report = report_of(Forecast(cluster, from_configs(cluster)._replace(behind={"shop/svc/notes": behind})))
+    report = make_report(Forecast(cluster, from_configs(cluster)._replace(behind={"shop/svc/notes": behind})))
     assert report.effects["shop/svc/notes"]["n1"].outcome == outcome
 
 
@@ -212,4 +212,4 @@ def test_only_a_service_that_mounts_a_folder_is_stopped_for_its_copy(folder):
 @pytest.mark.parametrize("way", ["no", "copies", "drbd:1G"])
 def test_the_status_finds_no_unused_value_in_an_import(way):
     """The importer reads its own marks."""
-    assert unused_values(cluster_with(convert(STACK, replicate=(way,)))) == ()
+    assert find_unused_values(cluster_with(convert(STACK, replicate=(way,)))) == ()

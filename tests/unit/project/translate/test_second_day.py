@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from osvc_ha.admin.audit.findings import report_of
+from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
 from osvc_ha.admin.audit.profiles import read_profile
@@ -67,5 +67,5 @@ def test_the_audit_asks_for_a_schedule_and_then_for_a_place_off_site(settings, a
         scheduler = Object(path, tuple(cluster.nodes), {node: Instance(node, "up") for node in cluster.nodes}, "flex", "ha", config)
         cluster = replace(cluster, objects={**cluster.objects, path: scheduler})
     known = Knowledge({path: read_profile(service) for path, service in cluster.objects.items()})
-    remedies = [finding.remedy for finding in report_of(Forecast(cluster, known)).findings]
+    remedies = [finding.remedy for finding in make_report(Forecast(cluster, known)).findings]
     assert [remedy.split()[3] for remedy in remedies if remedy.startswith("osvc-ha backup shop ")] == asked

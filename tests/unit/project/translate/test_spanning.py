@@ -5,7 +5,7 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from osvc_ha.admin.audit.findings import report_of
+from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
 from osvc_ha.admin.audit.profiles import read_profile
@@ -86,7 +86,7 @@ def test_what_needs_a_container_that_stays_is_not_said_to_fail_over():
     assert fates(result)["web"] == fates(result)["api"] == "moves, but does not work without gpu on n1"
     cluster = cluster_with(result)
     known = Knowledge({path: read_profile(service) for path, service in cluster.objects.items()})
-    assert report_of(Forecast(cluster, known), "n1").harmed == ["shop/svc/api", "shop/svc/gpu", "shop/svc/web"]
+    assert make_report(Forecast(cluster, known), "n1").harmed == ["shop/svc/api", "shop/svc/gpu", "shop/svc/web"]
 
 
 @pytest.mark.parametrize("source", [".", "data", "data/a"])
