@@ -30,7 +30,7 @@ from .output import SETTINGS
 
 
 def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None:
-    """AdoptedStore the record. After an update the last one stays too, for a rollback."""
+    """Store the record. After an update the last one stays too, for a rollback."""
     project = deployment.result.choices.namespace
     orders = deployment.orders
     last = find_record(project, orders.host) if is_update else None
