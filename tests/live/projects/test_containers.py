@@ -1,0 +1,84 @@
+"""What a project's commands do to the containers of a real engine, here and on another node."""
+
+import os
+import shutil
+import sys
+from types import SimpleNamespace
+
+import pytest
+
+from osvc_ha.admin.operations.dependencies import STARTED, Dependency, await_container
+from osvc_ha.agents.orders import Orders
+from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.host import Host
+from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.project import containers
+from osvc_ha.project.apply.returning import Returning
+from osvc_ha.project.records import Place
+from tests.support.nodes.private_engine import running_engine, why_no_engine
+
+pytestmark = pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())
+IMAGE = "localhost:1/shop:1"
+SSH = f"""#!/bin/bash
+[[ "${{@: -1}}" = *answer ]] && exec {sys.executable} -m osvc_ha.cli answer
+exec sh -c "${{@: -1}}"
+"""
+
+
+class OrdersWithoutAgent(Orders):
+    def __init__(self):
+        self.local = "n1"
+        self.host = Host()
+        self.seconds = 60
+
+
+@pytest.fixture(scope="module")
+def engine():
+    with running_engine(("unshare", "--net")) as running:
+        running.make_bare_image(IMAGE, shutil.which("busybox"))
+        yield running
+
+
+@pytest.fixture
+def orders(engine, tmp_path, monkeypatch):
+    (tmp_path / "ssh").write_text(SSH)
+    (tmp_path / "ssh").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("DOCKER_HOST", engine.address)
+    yield OrdersWithoutAgent()
+    engine.remove_containers()
+
+
+def test_a_container_of_another_node_is_seen_stopped_and_started(engine, orders):
+    """`leave` stops it before the copy, and starts it after a failure. A container that depends on it sees both."""
+    options = "--name=shop.web", "--network=none", "--stop-signal=SIGKILL", "--volume=/data"
+    engine.must("run", "--detach", *options, IMAGE, "busybox", "sleep", "600")
+    web = Object("shop/svc/web", ("n2",), {"n2": Instance("n2", "up")})
+    cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True), "n2": Node("n2", True)}, {web.path: web})
+    needed = Dependency(web.path, "shop.web", STARTED)
+    orders.reach("n2").ask(containers.stop_containers, ["shop.web"], 60)
+    assert await_container(needed, 0, lambda: cluster, Host()) == "shop.web of shop/svc/web does not run"
+    orders.reach("n2").ask(containers.start_containers, ["shop.web"], 60)
+    assert await_container(needed, 0, lambda: cluster, Host()) == ""
+    assert containers.find_container_on("n2", "docker", "shop.web", orders) == Docker(Host()).read_container("shop.web")
+
+
+def test_data_returns_into_the_mounts_of_compose_and_into_a_container_without_one(engine, orders, tmp_path):
+    """A store's directory may be below its mount, or in no mount at all."""
+    compose = tmp_path / "compose.yaml"
+    compose.write_text(f"""name: shop
+services:
+  db: {{image: "{IMAGE}", command: [busybox], network_mode: none, volumes: ["{tmp_path}/db:/var/db"]}}
+  cache: {{image: "{IMAGE}", command: [busybox], network_mode: none}}
+""")
+    db = Place(f"{tmp_path}/db", "db", "/var/db/data", "shop/svc/db", "", system="patroni")
+    cache = Place("", "cache", "/data", "shop/svc/cache", "", system="redis")
+    staged = {place: tmp_path / f"staged-{place.container}" for place in (db, cache)}
+    for place, folder in staged.items():
+        folder.mkdir()
+        (folder / "rows").write_text(place.container)
+    record = SimpleNamespace(compose_files=[compose], profiles=(), containers=["db", "cache"], directory=str(tmp_path))
+    Returning(record, orders).place_data(staged, for_import=False)
+    assert (tmp_path / "db/data/rows").read_text() == "db"
+    Docker(Host()).copy_from_container("shop-cache-1", "/data/rows", tmp_path / "copied")
+    assert (tmp_path / "copied").read_text() == "cache"
