@@ -84,8 +84,9 @@ def group(text: str) -> str:
 
 
 def auth(text: str) -> str:
-    """Return the absolute path of a credentials file. A label never holds the credentials themselves."""
-    if not text.startswith("/") or not is_of(FILE_PATH, text):
+    """Return the absolute path of a credentials file, or "" for no login. A label never holds the credentials themselves."""
+    # `--env` can empty a template's label, but cannot remove it.
+    if text and not (text.startswith("/") and is_of(FILE_PATH, text)):
         raise ConfigError("is not the absolute path of a credentials file")
     return text
 

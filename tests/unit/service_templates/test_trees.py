@@ -172,6 +172,17 @@ def test_the_labels_make_one_listener(template: Any) -> None:
     assert told == [DOORS[name] for name in DOORS if name == template.name]
 
 
+def test_the_manuals_values_for_no_password_leave_the_listener(template: Any) -> None:
+    """An empty osvc.l4.auth is no mistake."""
+    page = (Path(__file__).parents[3] / "docs/templates.md").read_text(encoding="utf-8")
+    for row in re.findall(rf"^\| {template.name}\.conf \| `(.+)` \|$", page, re.MULTILINE):
+        values = dict(re.findall(r"--env ([\w.]+)=(\S*)", row))
+        assert values.keys() <= template.env.keys()
+        sources, problems = sources_of(Object("prod/svc/db", (), {}, config={"env": {**template.env, **values}}))
+        listeners = [one for source in sources for one in listeners_of(source, (), problems)]
+        assert ([one.auth for one in listeners], problems) == ([""], [])
+
+
 @pytest.mark.parametrize("tls", (False, True))
 def test_a_door_is_checked_as_its_servers_speak(template: Any, tls: bool) -> None:
     """With tls=true they hear nobody without TLS, and that goes for HAProxy's checks too, which show the service's certificate."""
