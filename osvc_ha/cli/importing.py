@@ -20,7 +20,6 @@ from osvc_ha.admin.doctor.gather import gather
 from osvc_ha.admin.doctor.planned import examine_planned, template_of
 from osvc_ha.admin.operations import filling, folders
 from osvc_ha.admin.operations.creation import PATH, ingress_of
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.filling import Filling
 from osvc_ha.admin.operations.obstacles import find_obstacles, find_unreached
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
@@ -32,6 +31,7 @@ from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.routes import list_routes
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
 from osvc_ha.plugins.findings import Finding

@@ -10,7 +10,6 @@ from typing import List
 
 import click
 
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.agents.orders import Orders
@@ -20,6 +19,7 @@ from osvc_ha.cli.remove import describe_data
 from osvc_ha.cluster.projects import is_project, list_imported, list_members, read_namespace, select_services
 from osvc_ha.host import Host
 from osvc_ha.machine import node_files
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.plugins.terminal import shape

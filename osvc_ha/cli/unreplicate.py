@@ -5,7 +5,6 @@ from __future__ import annotations
 import click
 
 from osvc_ha.admin.doctor.planned import template_of
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.folders import way_of, without_folder
 from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.admin.operations.unreplicating import abandon_snapshots, make_plain, refuse_without_room
@@ -13,6 +12,7 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.host import Host
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.planner.registry import load_system

@@ -12,7 +12,6 @@ import click
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.operations import images
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing, page
@@ -23,6 +22,7 @@ from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import DOCKER
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.apply import output, reading

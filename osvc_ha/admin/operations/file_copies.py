@@ -9,13 +9,12 @@ from functools import partial
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import run_together
 from osvc_ha.machine.ssh import spell_remote_shell
 from osvc_ha.planner.errors import ApplyError
 
 RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
-# Seconds for a program that reads or writes all files.
-LONGEST = 86400.0
 # The kernel dates a change by a coarse clock.
 DATE_SLACK = 2.0
 

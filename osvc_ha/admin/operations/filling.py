@@ -18,13 +18,14 @@ from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine import node_files
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Unreached, answerable
 from osvc_ha.machine.untrusted import leaves_folder, walk_entries
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 
-from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
+from .file_copies import DATE_SLACK, copy_changes, run_rsync
 from .folders import SENT, data_of, way_of
 
 MARKS = Path("/var/lib/osvc_ha/imports")

@@ -14,7 +14,7 @@ from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.operations import images
-from osvc_ha.admin.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
+from osvc_ha.admin.operations.file_copies import DATE_SLACK, copy_changes, run_rsync
 from osvc_ha.admin.operations.filling import Mark
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.agent_words import spelled
@@ -27,6 +27,7 @@ from osvc_ha.machine import node_files
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.untrusted import walk_entries

@@ -8,11 +8,12 @@ from functools import partial
 from pathlib import Path
 from typing import List
 
-from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
+from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.machine import node_files
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.project.translate.groups import Group
 from osvc_ha.project.translate.services import Import

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Dict, List, Optional
 
-from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
+from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.containers import mounts_in, options_in
 from osvc_ha.cluster.conventions import locate_carried
@@ -18,6 +18,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import node_files
 from osvc_ha.machine.engine.sdk import Docker
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.peers import answerable
 from osvc_ha.project.apply.returning import Placing
 from osvc_ha.project.backup.staging import STAGING

@@ -11,7 +11,6 @@ from itertools import chain
 from pathlib import Path
 from typing import Dict, List, NamedTuple, Set, Tuple
 
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.filling import MARKS
 from osvc_ha.admin.operations.folders import way_of
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
@@ -28,6 +27,7 @@ from osvc_ha.machine import kept_logs, node_files
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan

@@ -10,10 +10,10 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import List
 
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.agents.orders import Orders
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import ContainerDetails
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.records import Place, Record

@@ -16,7 +16,7 @@ from typing import Any, Dict, List, NamedTuple, Optional, Protocol, Union
 
 import msgspec
 
-from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
+from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.images import translate_reference
@@ -26,6 +26,7 @@ from osvc_ha.machine import freezer, scratch
 from osvc_ha.machine.dialogues import await_word, send_note
 from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.interruption import InterruptibleHost
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.registry import load_system

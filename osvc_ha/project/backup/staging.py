@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.images import open_images, read_image_id
 from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.agents.orders import Orders
@@ -14,6 +13,7 @@ from osvc_ha.machine import node_files
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER
+from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.saving import load_saving
 from osvc_ha.project.records import Image, Place, Record
