@@ -205,7 +205,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     config = folders.Folders(cluster, _templates(cluster.agent, host)).config(path, way, cluster.local)
     after = folders.with_copy(before, config, source, target)
     _refuse(find_obstacles([Filling(path, config, {name: source}, orders)], orders))
-    lines = [f"{path} {'gets' if yes else 'would get'} a copy of {source} as {target}, by {way}", *filling.links_leaving(source)]
+    lines = [f"{path} {'gets' if yes else 'would get'} a copy of {source} as {target}, by {way}", *filling.describe_leaving_links(source)]
     lines += warnings
     if yes:
         saved.write(json.dumps(before))

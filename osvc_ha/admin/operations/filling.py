@@ -67,7 +67,7 @@ def mark_begun(marks: Iterable[Mark], orders: Orders) -> None:
         mark.write()
 
 
-def links_leaving(source: str) -> Iterator[str]:
+def describe_leaving_links(source: str) -> Iterator[str]:
     """Yield the symbolic links whose targets will not be replicated."""
     for name, facts in walk_entries(Path(source)):
         link = f"{source}/{name}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Dict, List, Set, Tuple
 
-from osvc_ha.admin.operations.filling import links_leaving
+from osvc_ha.admin.operations.filling import describe_leaving_links
 from osvc_ha.admin.operations.obstacles import find_obstacles
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
@@ -43,7 +43,7 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
             obstacles.append(f"{path}: {error}")
     for filling in deployment.fillings:
         for source in filter(None, filling.sources.values()):
-            lines += (f"{filling.path} would get a copy of {source}", *links_leaving(source))
+            lines += (f"{filling.path} would get a copy of {source}", *describe_leaving_links(source))
     if (proxy := deployment.result.proxy) and deployment.running_proxy():
         lines.append(f"{proxy.path} would take over the ports {', '.join(map(str, sorted(proxy.ports.values())))}")
     if stopped := [*deployment.running(False), *deployment.running_proxy(), *deployment.running(True)]:
