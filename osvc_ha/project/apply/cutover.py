@@ -124,7 +124,7 @@ class Cutover:
             self._changed.setdefault(filling.path, add_host_names(deployment.result.configs[filling.path], self._host_names))
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
         if not (deployment.waits or self._proxy):
-            self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}
+            self._whole = {path for path in new if self._can_start_at_once(path)}
         networking.start_network(self._network, orders)
         carrying.carry_mounts(deployment.result, orders)
         run_together(partial(orders.for_each, self._create, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
@@ -136,6 +136,14 @@ class Cutover:
         for adoption in self._adoptions:
             adoption.clear()
             adoption.copy_ahead()
+
+    def _can_start_at_once(self, path: str) -> bool:
+        """Is this service new, with no folder? The agent would take a container that an earlier service still runs for its own."""
+        service = self._services[path]
+        earlier = self._deployment.earlier
+        taken = {keys.get("name") for other in earlier.values() for keys in other.config.values()}
+        is_passed = any(keys["name"] in taken for keys in service.config.values() if "name" in keys)
+        return path not in earlier and not service.folder and not is_passed
 
     def _provision_ahead(self, orders: Orders, path: str) -> None:
         """Write a new service's files on this node, which its first start would do while its clients wait."""
