@@ -101,6 +101,8 @@ def test_the_nodes_are_upgraded_one_by_one_while_a_user_commits(lab):
     tell(f"{len(lab.committed)} commits; Gitea was away for {sum(end - start for start, end in gaps):.1f} s")
     assert {node: lab.shell(node, CONTAINERS) for node in NODES} == before
     assert_nothing_is_lost(lab, *NODES)
+    # CHANGELOG.md asks for this.
+    run(lab, "osvc-ha restart gitea/svc/traefik --yes")
     lab.await_serving()
 
 

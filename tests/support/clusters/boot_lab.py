@@ -167,6 +167,10 @@ class BootLab(HaLab):
         """The program that the page has installed."""
         return self.machines.run(name, ["/opt/osvc-ha/bin/osvc-ha", *words], seconds)
 
+    def _poll_snapshot(self, name: str) -> dict[str, Any]:
+        """The node's reader imports this tree's modules, which a release lacks."""
+        return self.snapshot(name) if self._release else super()._poll_snapshot(name)
+
     def status(self, name: str, *words: str) -> tuple[int, dict[str, Any]]:
         """The exit code and the document of `osvc-ha status`."""
         done = self.osvc_ha(name, "status", *words, "--format", "json")
