@@ -9,6 +9,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 
+from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import is_whole
 
 DOCKER = "docker"
@@ -150,8 +151,11 @@ def parse_container(described: Mapping[str, Any]) -> ContainerDetails:
 
 
 def parse_inspection(text: str) -> Optional[ContainerDetails]:
-    """Return the container in the output of `container inspect`; None if that has none."""
-    return next(map(parse_container, json.loads(text.strip() or "[]")), None)
+    """Return the container in the output of `container inspect`; None if that has none. ObserveError for any other text."""
+    try:
+        return next(map(parse_container, json.loads(text.strip() or "[]")), None)
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
+        raise ObserveError("the engine's answer describes no container; check that root's login there prints nothing") from error
 
 
 def _parse_addresses(networks: Mapping[str, Any]) -> Dict[str, Address]:

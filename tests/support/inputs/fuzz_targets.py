@@ -42,7 +42,7 @@ PACKAGE, TESTS = Path(osvc_ha.__file__).parent, Path(__file__).parents[2] / "uni
 HOST = Host()
 SIGNS = (*"\n\r\t \"'`\\#{}[]()<>:;,.=/*$%&|-\0²٣é\u2028", "\r\n", "0", "1", "-1", "1e999", "nan", "null", "9" * 5000)
 # By annotation: what the other parameters of a parser get.
-FILLED = {"str": "r0", "tuple[int, ...]": (0,)}
+FILLED = {"object": "a place", "str": "r0", "tuple[int, ...]": (0,)}
 
 
 class Target(NamedTuple):
