@@ -19,7 +19,17 @@ from packaging.version import Version
 import osvc_ha
 
 TREE = Path(osvc_ha.__file__).parent.parent
-PARTS = ("setup.py", "setup.cfg", "pyproject.toml", ".gitattributes", ".gitignore", "LICENSE", "osvc_ha/version.py", "osvc_ha/cli/osvc-ha")
+PARTS = (
+    "setup.py",
+    "setup.cfg",
+    "CHANGELOG.md",
+    "pyproject.toml",
+    ".gitattributes",
+    ".gitignore",
+    "LICENSE",
+    "osvc_ha/version.py",
+    "osvc_ha/cli/osvc-ha",
+)
 # 2030-01-02 03:04:05 UTC
 MOMENT = 1893553445
 ALONE = {
