@@ -26,7 +26,7 @@ def test_a_slow_shell_does_not_end_the_thaw_but_a_broken_file_does(osvc_ha, tmp_
     monkeypatch.setattr(places, "DEFAULTS", (str(tmp_path / "defaults"),))
     if "sleep" in defaults:
         run = Host.run
-        monkeypatch.setattr(Host, "run", lambda host, argv, seconds=0, **more: run(host, argv, 0.1, **more))
+        monkeypatch.setattr(Host, "run", lambda host, argv, seconds=0, *rest, **more: run(host, argv, 0.1, *rest, **more))
     done = osvc_ha("thaw", "--within", "0")
     assert done.code == code
     assert words in done.err

@@ -24,8 +24,7 @@ OPENS = {"create_connection", "connect", "connect_ex", "reach", "request", "HTTP
 # Files that open connections and need no distance, with the reason.
 NEAR = {
     "agents/": "this node's agent",
-    "conformance/": "servers of its own",
-    "drill/": "clients, with the time-outs of an application",
+    "admin/drill/": "clients, with the time-outs of an application",
     "agents/jobs/calls.py": "this node's node process",
     "machine/probes.py": "counts missing answers, however late the others come",
     "node/follower/log_lines.py": "this node's journal",
@@ -67,6 +66,9 @@ def test_every_file_that_opens_a_connection_asks_for_the_distance():
     def is_constant(file):
         nodes = list(ast.walk(ast.parse(file.read_text())))
         called = {getattr(node.func, "attr", getattr(node.func, "id", "")) for node in nodes if isinstance(node, ast.Call)}
+        if "machine.connect import" not in file.read_text():
+            # Another function of this name only returns a Peer.
+            called.discard("reach")
         asks = any(isinstance(node, ast.Attribute) and getattr(node.value, "id", "") == "distance" for node in nodes)
         return bool(called & OPENS) and not asks
 

@@ -42,9 +42,9 @@ def test_each_degree_of_following_covers_the_ones_below() -> None:
 
 
 def test_a_shell_can_tell_the_errors_apart() -> None:
-    """Every kind of error has its own exit code, none is success, and all are caught as one family. An Unfit is a ConfigError."""
+    """Every kind of error has its own exit code, none is success, and all are caught as one family. A subclass has its base's code."""
     found = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, errors.HaError)]
-    kinds = [kind for kind in found if kind is not errors.Unfit]
+    kinds = [kind for kind in found if kind not in (errors.Unfit, errors.TimedOut)]
     codes = {kind.exit_code for kind in kinds}
     assert len(kinds) >= 6
     assert len(codes) == len(kinds)
