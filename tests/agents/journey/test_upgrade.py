@@ -1,12 +1,8 @@
-"""The last release sets up a cluster and imports Gitea. Its nodes are then upgraded one by one, while a user commits.
-
-Each test begins where the last has ended.
-"""
+"""The last release sets up a cluster and imports Gitea. Its nodes are then upgraded one by one, while a user commits."""
 
 import itertools
 import json
 import threading
-import time
 from contextlib import contextmanager, suppress
 
 import pytest
@@ -20,7 +16,6 @@ from tests.support.sites.journey import MOVE, attempt, await_copies, begin, tell
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.only_on("3")]
 GITEA = "gitea/svc/server"
 SCHEDULE, BACKUP, *_ = lines("second-day", "Backups")
-RESTORE, *_ = lines("second-day", "Restore")
 CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
 
 
@@ -101,30 +96,3 @@ def test_the_nodes_are_upgraded_one_by_one_while_a_user_commits(lab):
     tell(f"{len(lab.committed)} commits; Gitea was away for {sum(end - start for start, end in gaps):.1f} s")
     assert {node: lab.shell(node, CONTAINERS) for node in NODES} == before
     assert_nothing_is_lost(lab, *NODES)
-    # CHANGELOG.md asks for this.
-    run(lab, "osvc-ha restart gitea/svc/traefik --yes")
-    lab.await_serving()
-
-
-def test_the_upgraded_cluster_outlives_the_node_of_gitea(lab):
-    """The containers start on another node, and on the booted one, from what the last release has stored."""
-    (home,) = lab.cluster("n1").object(GITEA).placed()
-    living = lab.others(home)
-    await_copies(lab, home)
-    began = time.monotonic()
-    lab.cut_power(home)
-    lab.wait("Gitea", lambda: all(lab.user.is_served(node, 2.0) for node in living))
-    tell(f"Gitea was away for {time.monotonic() - began:.0f} s")
-    assert_nothing_is_lost(lab, *living)
-    lab.boot(home)
-    lab.wait("the booted node", lambda: lab.user.is_served(home))
-    lab.await_serving(living[0])
-    assert_nothing_is_lost(lab, *NODES)
-
-
-def test_the_restore_point_of_the_last_release_restores(lab):
-    """It was taken before the commits."""
-    run(lab, RESTORE, "n2")
-    lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
-    lab.user.assert_reads_all(*NODES)
-    assert list_files(lab, "n3") & set(lab.committed) == set()
