@@ -15,6 +15,8 @@ from osvc_ha.cluster.types import Cluster
 LABEL = "osvc_ha_rejoin_freeze"
 # The key of the node's own flag, beside the paths of services.
 NODE = ""
+# The time of each flag that osvc_ha makes: the year 2000.
+HELD_AT = 946_684_800.0
 # Seconds by which a flag may be older and younger than the end of the rejoin.
 BEFORE = 0.5
 AFTER = 1.0
@@ -28,6 +30,11 @@ class Flag(NamedTuple):
 
     at: float
     ordered: float = 0.0
+
+    @property
+    def is_hold(self) -> bool:
+        """Has osvc_ha made it?"""
+        return self.at == HELD_AT
 
     @property
     def mark(self) -> str:

@@ -1,0 +1,126 @@
+"""Makes and removes this node's holds: the agent's freeze flags that osvc_ha has made. cluster/freezes.py says how they are known."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Optional
+
+from osvc_ha.agents.jobs.process import DIRECTORY
+from osvc_ha.agents.om_commands import act_on_instance
+from osvc_ha.agents.sockets import find_var_directory
+from osvc_ha.cluster.freezes import HELD_AT, NODE
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError
+
+# While it exists, the node is held. It has one sentence that says why.
+UNFIT = DIRECTORY / "unfit"
+# The year 2096. A rejoining agent copies the freezes that are younger than its file last_shutdown.
+NEVER = 4_000_000_000
+# Service -> how many threads of this process need the hold of its instance.
+_needed: Counter[str] = Counter()
+_turn = threading.Lock()
+
+
+def locate_flag(key: str) -> Path:
+    """Return the flag of the node (NODE) or of an instance. Both agents keep them in the same places."""
+    if key == NODE:
+        return find_var_directory() / "node" / "frozen"
+    folder = key.removeprefix("root/") if key.startswith("root/") else f"namespaces/{key}"
+    return find_var_directory() / folder / "frozen"
+
+
+def _stat_flag(key: str) -> Optional[os.stat_result]:
+    try:
+        return locate_flag(key).stat()
+    except FileNotFoundError:
+        return None
+
+
+def is_frozen(key: str) -> bool:
+    """Is there a flag, of whomever?"""
+    return _stat_flag(key) is not None
+
+
+def is_held(key: str) -> bool:
+    """Is there a flag that osvc_ha has made?"""
+    return find_held_since(key) is not None
+
+
+def find_held_since(key: str) -> Optional[float]:
+    """Return since when the cluster's orders may have missed this node; None without a hold."""
+    flag = _stat_flag(key)
+    return flag.st_atime if flag and flag.st_mtime == HELD_AT else None
+
+
+def make_hold(key: str, since: float) -> None:
+    """Freeze, unless there is a flag already. The flag is empty, so a full disk takes it too."""
+    flag = locate_flag(key)
+    draft = flag.with_name(f"hold.{os.getpid()}.{threading.get_ident()}")
+    try:
+        flag.parent.mkdir(parents=True, exist_ok=True)
+        draft.touch()
+        os.utime(draft, (since, HELD_AT))
+        # The flag must never exist with another time, and must not replace a person's.
+        with suppress(FileExistsError):
+            os.link(draft, flag)
+        draft.unlink()
+    except OSError as error:
+        raise ApplyError(f"{flag}: cannot be made: {error.strerror}") from error
+
+
+def give_to_person(key: str) -> None:
+    """Turn a hold into a freeze that stays."""
+    with suppress(FileNotFoundError):
+        os.utime(locate_flag(key))
+
+
+def release_node(host: Host) -> None:
+    """Remove the node's hold. Both agents watch that file."""
+    if is_held(NODE):
+        host.remove(locate_flag(NODE))
+
+
+def release_instance(path: str, agent: str, host: Host) -> None:
+    """Remove an instance's hold, unless a thread needs it. Agent 3 does not watch that file, so it is told."""
+    with _turn:
+        if not _needed[path] and is_held(path):
+            act_on_instance(path, "thaw_instance", agent, host)
+
+
+@contextmanager
+def holding_instance(path: str, agent: str, host: Host) -> Iterator[None]:
+    """Keep an instance frozen during the context. The agent sees that at its next evaluation, which each of its actions has."""
+    with _turn:
+        _needed[path] += 1
+    try:
+        make_hold(path, host.now())
+        yield
+    finally:
+        with _turn:
+            _needed[path] -= 1
+        release_instance(path, agent, host)
+
+
+def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
+    """Stop this node's instance. A bare stop would leave a freeze that looks like a person's."""
+    with holding_instance(path, agent, host):
+        act_on_instance(path, "stop_instance", agent, host, seconds)
+
+
+def hold_for_rejoin(host: Host) -> None:
+    """Keep a starting agent from freezing anything by itself: it finds its node frozen, and no peer's freeze is new to it."""
+    mark = find_var_directory() / "last_shutdown"
+    since = host.now()
+    with suppress(FileNotFoundError):
+        since = min(since, mark.stat().st_mtime)
+    make_hold(NODE, since)
+    try:
+        mark.touch()
+        os.utime(mark, (NEVER, NEVER))
+    except OSError as error:
+        raise ApplyError(f"{mark}: cannot be written: {error.strerror}") from error
