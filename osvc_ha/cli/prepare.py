@@ -80,7 +80,7 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
         return all(of_each(lambda name: _is_answering(accesses[name], host), accesses.keys() & set(needs.stores)).values())
 
     def await_stores() -> None:
-        # A failed start would wait for a person, while the store may come back by itself.
+        # A failed start would only move the service, and the store is as absent on the next node.
         if needs.stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
             printer.print_error(f"one of the stores {', '.join(needs.stores)} does not answer; the container starts without it")
 

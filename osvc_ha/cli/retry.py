@@ -14,7 +14,7 @@ from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.plugins.terminal import options, shape
 
 START_SECONDS = 900.0
@@ -29,6 +29,8 @@ def command(service: str, form: str) -> None:
     \b
     osvc-ha retry prod/svc/redis
 
+    With orchestrate=ha, each node repeats a failed start by itself. A failed provision needs this command.
+
     It runs `om SERVICE abort`, `clear`, and `provision` or `start`. The agents refuse each for some seconds after the one before, so it
     repeats them. `osvc-ha status SERVICE` shows how the start goes. An instance of which only a part is down is started on its node.
     """
@@ -39,7 +41,10 @@ def command(service: str, form: str) -> None:
     if not any(instance.state.endswith("failed") for instance in found.instances.values()):
         if nodes := find_half_started(found, cluster, reports_in(cluster.agent, reader.status, cluster.local)):
             return _complete_instances(found, nodes, form, host)
-        raise ConfigError(f"{found.path}: no instance has failed; `osvc-ha status {found.path}` shows their state")
+        # No error, because a node may just have tried again by itself.
+        return shape.show(
+            form, {"commands": []}, [f"{found.path}: no instance has failed; `osvc-ha status {found.path}` shows their state"]
+        )
     # Agent 3 calls an instance provisioned that has nothing to provision, but only that order unfreezes a new one.
     new = any(instance.provisioned is not True or instance.state.startswith("provision") for instance in found.instances.values())
     if new and would_provision_twice(found):

@@ -163,8 +163,7 @@ def instance_of(
         if not isinstance(avail, str):
             raise ObserveError(f"{_at(where, 'avail')} should be a string, not {kind_of(avail)}")
         removing = order in ("purged", "unprovisioned")
-        ordered = bool(order)
-        found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, ordered)
+        found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, order)
         known[key] = found
     return found
 

@@ -11,6 +11,7 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, find_peer_ahead, hindrance
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.networks import has_table
+from osvc_ha.cluster.retries import is_retried
 from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
 SERVING = "serving"
@@ -125,7 +126,8 @@ def _why(service: Object, node: str, instance: Optional[Instance], cluster: Clus
     if instance is None:
         return "its agent has not reported this instance yet", look
     if instance.state.endswith("failed"):
-        return f"{instance.state}: {error or warnings or f'see `{om} logs`'}", f"osvc-ha retry {path}  # when the cause is fixed"
+        when = "or wait: the node tries again by itself" if is_retried(service, node, cluster) else "when the cause is fixed"
+        return f"{instance.state}: {error or warnings or f'see `{om} logs`'}", f"osvc-ha retry {path}  # {when}"
     if instance.state != "idle":
         return "; ".join(filter(None, (f"the agent is at work: {instance.state}", error or warnings))), ""
     if instance.provisioned is False:

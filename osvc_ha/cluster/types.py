@@ -63,7 +63,7 @@ class Instance:
     """One object on one node. ``avail`` and ``overall`` are the agent's words; ``state`` its monitor's (idle, starting, stopping ...).
 
     provisioned: None when only some of its resources are. removing: the agent has the order to purge or unprovision all instances.
-    ordered: the agent still holds an order for the whole service. Agent 3 refuses the next order until then.
+    order: the one for the whole service that the agent still holds, such as "started". Agent 3 refuses the next order until then.
     """
 
     node: str
@@ -73,7 +73,12 @@ class Instance:
     provisioned: Optional[bool] = True
     state: str = "idle"
     removing: bool = False
-    ordered: bool = field(default=False, compare=False)
+    order: str = field(default="", compare=False)
+
+    @property
+    def ordered(self) -> bool:
+        """The agent holds an order for the whole service."""
+        return bool(self.order)
 
     @property
     def up(self) -> bool:

@@ -12,6 +12,7 @@ from osvc_ha.agents.jobs.hosting import Hosting, Wake
 from osvc_ha.node.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
 from osvc_ha.node.follower.probes import Surveyor
 from osvc_ha.node.follower.unfollowed import Unfollowed
+from osvc_ha.node.retrying import retry_failures
 from osvc_ha.node.workers import Work
 from osvc_ha.planner.errors import ApplyError, HaError
 
@@ -23,7 +24,7 @@ NEIGHBOURS_RESYNC = 60.0
 
 def list_shared_work(wake_followers: Wake) -> Dict[str, Work]:
     """Return the work by its name."""
-    return {"neighbours": partial(_watch_neighbours, wake_followers), "firewall": _keep_firewall}
+    return {"neighbours": partial(_watch_neighbours, wake_followers), "firewall": _keep_firewall, "retries": retry_failures}
 
 
 def _watch_neighbours(wake_followers: Wake, hosting: Hosting) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, ContextManager, NamedTuple, Optional, Protocol
+from typing import TYPE_CHECKING, Any, ContextManager, NamedTuple, Optional, Protocol, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -38,6 +38,9 @@ class Feed(Protocol):
 
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""
+
+    def read_with_status(self) -> Tuple[Cluster, Mapping[str, Any]]:
+        """Return what ``read_settled`` does, and the agent's document that it was made of."""
 
     def make_own_reader(self, host: Host) -> Callable[[], Cluster]:
         """Return a reader that does not wait behind other threads."""

@@ -12,7 +12,7 @@ from typing import Dict, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent
 from osvc_ha.cluster.reasons import DOWN, of_instances, state_of, waits_for_import
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.types import Cluster, Instance, Object
 
 # The kinds of findings. A key is its kind, a space, and what it is about.
 LOST = "node"
@@ -64,11 +64,15 @@ class Ending(NamedTuple):
 
 @dataclass
 class _Past:
-    """What is remembered of a service. nodes: where it last ran. planned: a person has ended that. failed_at: when it last failed there."""
+    """What is remembered of a service. nodes: where it last ran. planned: a person has ended that. failed_at: when it last failed there.
+
+    failing: the nodes whose instance has failed, and has not been up since.
+    """
 
     nodes: Tuple[str, ...] = ()
     planned: bool = False
     failed_at: Optional[float] = None
+    failing: Tuple[str, ...] = ()
 
 
 def read_kind(key: str) -> str:
@@ -159,7 +163,8 @@ class Observer:
         past = self._pasts[service.path]
         alive = cluster.alive()
         instances = [instance for node, instance in service.instances.items() if node in alive]
-        has_failed = any(instance.state.endswith("failed") for instance in instances)
+        past.failing = _list_failing(service, instances, past.failing)
+        has_failed = bool(past.failing)
         is_down = state_of(service, cluster, reports) == DOWN
         if not is_down and not (has_failed and service.topology == "flex"):
             return None
@@ -172,6 +177,13 @@ class Observer:
         why = f" ({reason.node}: {reason.why})" if reason else ""
         text = f"{service.path} {'is down' if is_down else 'has a failed instance'}{why}; see `osvc-ha status {service.path}`"
         return Finding(text, PATIENT_SECONDS if is_busy else DOWN_SECONDS)
+
+
+def _list_failing(service: Object, instances: Sequence[Instance], before: Collection[str]) -> Tuple[str, ...]:
+    """Return the nodes whose instance fails. The agents forget a failure at each new try, and a finding has to outlast those."""
+    lacks_instance = sum(instance.avail == "up" for instance in instances) < service.count_wanted()
+    trying = {one.node for one in instances if lacks_instance and one.node in before and one.avail != "up" and not one.frozen}
+    return tuple(one.node for one in instances if one.state.endswith("failed") or one.node in trying)
 
 
 def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Optional[Finding]:

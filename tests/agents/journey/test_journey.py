@@ -339,18 +339,12 @@ def test_stores_with_and_without_a_password_serve_only_their_project(lab):
 
 
 def leave_only_the_routes_up(lab, node):
-    """Agent 2.1 restarts each resource of an instance that was up, until the whole instance is stopped."""
-    server = "container#1server,app#1member"
-    commands = {
-        "3": [f"instance stop --rid {server},app#3follow"],
-        "2.1": ["stop --local", f"start --local --rid {server},app#2routes", f"stop --local --rid {server}", "thaw --local"],
-    }
-    for command in commands[lab.agent.version]:
-        lab.shell(node, f"om {TRAEFIK} {command}")
+    lab.shell(node, f"om {TRAEFIK} instance stop --rid container#1server,app#1member,app#3follow")
 
 
+@pytest.mark.only_on("3")
 def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab):
-    """Its Traefik is down and its routes are not, as earlier versions left them after a power cut."""
+    """A person has stopped its Traefik and not its routes. Agent 2.1 keeps no record of that, so there the node starts it again."""
     (home,) = lab.cluster("n1").object(GITEA).placed()
     stuck, other = lab.others(home)
     leave_only_the_routes_up(lab, stuck)

@@ -40,7 +40,11 @@ def rejecting(*reasons):
 
 
 def running_on(home, state="idle", ordered=False):
-    instances = {"n1": Instance("n1", "down"), "n2": Instance("n2", "down"), home: Instance(home, "up", state=state, ordered=ordered)}
+    instances = {
+        "n1": Instance("n1", "down"),
+        "n2": Instance("n2", "down"),
+        home: Instance(home, "up", state=state, order="placed@" if ordered else ""),
+    }
     return Cluster("", "", "n1", {name: Node(name, True) for name in instances}, {SHOP: Object(SHOP, ("n1", "n2"), instances)})
 
 
@@ -139,7 +143,7 @@ def test_a_failing_container_is_restarted_only_if_its_service_stays(monkeypatch,
     """A restart would delay the queued move."""
     host, config = rejecting(reason), SYSTEM.parse({"path": SHOP, "engine": "docker", "restarts": "0"})
     monkeypatch.setattr(watcher, "push", lambda *_: None)
-    watcher.Watcher(config, {}, Hosting(None, host, Ended(), None))._replace(
+    watcher.Watcher(config, {}, Hosting(None, host, Ended(), None))._handle_failure(
         watcher.Container("container#1", "shop", False), watcher.GONE, running_on("n1")
     )
     assert host.ran[0][2] == "switch"

@@ -185,7 +185,7 @@ def test_each_instance_that_is_not_up_has_its_reason_and_the_next_command():
     cluster = cluster_of(instances={"n2": {**DOWN, "state": "start failed"}, "n3": STOPPED}, agent="2.1")
     reports = {"n2": Report(lines={PATH: (("info", "last start failed: port 1 is taken"),)})}
     assert [one[1:] for one in of_instances(cluster.object(PATH), cluster, reports)] == [
-        ("n2", "start failed: port 1 is taken", f"osvc-ha retry {PATH}  # when the cause is fixed"),
+        ("n2", "start failed: port 1 is taken", f"osvc-ha retry {PATH}  # or wait: the node tries again by itself"),
         ("n3", "frozen by a stop or a freeze", f"om {PATH} thaw --local  # on n3"),
     ]
 

@@ -15,9 +15,12 @@ from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.agents import stopped_resources
 from osvc_ha.agents.engines import open_engine
+from osvc_ha.agents.holds import is_held
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.stopped_resources import FREEZING_AGENT
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
+from osvc_ha.cluster.freezes import NODE
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails, Event
@@ -82,7 +85,7 @@ class Stops:
     def excuse_end(self, rid: str, name: str) -> None:
         """Keep the end of a container's present run from counting as a new wish."""
         if found := self._engine.find_container(name):
-            self._judged_runs[rid] = _identify_run(found)
+            self._judged_runs[rid] = identify_run(found)
 
     def explain_end(self, rid: str, name: str) -> Optional[str]:
         """Return the verdict on a container whose process has ended; None if no person has stopped it."""
@@ -101,7 +104,7 @@ class Stops:
                 # As by `docker restart`.
                 return STARTING
             is_wish = self._take_wish(rid, found)
-            self._judged_runs[rid] = _identify_run(found)
+            self._judged_runs[rid] = identify_run(found)
             if not is_wish:
                 return None
         elif rid not in self._judged_runs:
@@ -114,7 +117,7 @@ class Stops:
 
     def _has_run_again(self, rid: str, name: str) -> bool:
         found = self._feed.engine.find_container(self._config.engine, name)
-        return found is not None and _identify_run(found) != self._judged_runs.get(rid)
+        return found is not None and identify_run(found) != self._judged_runs.get(rid)
 
     def _take_wish(self, rid: str, found: ContainerDetails) -> bool:
         """Mark a container if a person has stopped it. Whoever has frozen the instance decides when it runs again."""
@@ -122,7 +125,7 @@ class Stops:
             return False
         cluster = self._feed.read()
         is_frozen_by_us = cluster.agent == FREEZING_AGENT and any(map(self._is_marked, self._rids))
-        if not (cluster.restarts(self._config.path) or is_frozen_by_us):
+        if not (cluster.restarts(self._config.path) or runs_under_hold(self._config.path, cluster) or is_frozen_by_us):
             return False
         stopped_resources.mark_stopped(self._config.path, rid, cluster.agent, self._host)
         return True
@@ -171,7 +174,15 @@ class Stops:
             return []
 
 
-def _identify_run(found: ContainerDetails) -> Tuple[str, str]:
+def runs_under_hold(path: str, cluster: Cluster) -> bool:
+    """Does only osvc_ha's hold of this node keep the agent from restarting the containers of an instance?"""
+    if path not in cluster.objects or not cluster.runs(path, cluster.local) or cluster.object(path).instances[cluster.local].frozen:
+        return False
+    return cluster.node(cluster.local).frozen and is_held(NODE)
+
+
+def identify_run(found: ContainerDetails) -> Tuple[str, str]:
+    """Return what differs after each start of a container."""
     return found.id, found.started_at
 
 

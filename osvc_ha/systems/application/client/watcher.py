@@ -1,9 +1,11 @@
 """Watches an application's containers, as a job of the node process. It tells OpenSVC of a failure, which restarts or moves.
 
 An agent takes an unhealthy container for up, and sees a dead one only at its next evaluation. It also forgets its restarts after each
-one that works, so it would never move a container that dies again and again.
+one that works, so it would never move a container that dies again and again. After a start that has failed, the node process' retries
+take over (cluster/retries.py).
 
 An agent cannot tell a container that has finished from one that has failed. So the watcher itself restarts those that may end.
+It restarts the others too while osvc_ha holds the node, because the agent then restarts nothing.
 A container that a person has stopped has not failed (stops.py).
 """
 
@@ -14,14 +16,16 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Dict, List, Optional
+from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.agents.engines import open_engine
+from osvc_ha.agents.failures import give_way
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.conventions import locate_hosts
+from osvc_ha.cluster.retries import RETRIED
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.connect import reach
@@ -30,6 +34,7 @@ from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.joining import adjust_container
 from osvc_ha.machine.kept_logs import keep_log
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -37,13 +42,17 @@ from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
 from .host_names import keep_host_names
-from .stops import Stops
+from .stops import Stops, identify_run, runs_under_hold
 
 LOG = logging.getLogger("osvc_ha.application")
 FALL = 3
 WINDOW_SECONDS = 600.0
-# A container that is not back after this time has failed once more.
-RESTART_SECONDS = 45.0
+# A container whose restart the agent has not begun after this time has failed once more.
+RESTART_SECONDS = 15.0
+# Before a restart, by the number of the service's earlier failures on this node within the window.
+PAUSES = (0.0, 0.0, 0.0, 2.0, 4.0, 8.0)
+# How soon a restart is noticed.
+RESTARTING_SECONDS = 1.0
 COMMAND_SECONDS = 60.0
 # The longest pause between two restarts of a container that may end, and between two checks of one that has ended.
 LONGEST_PAUSE = 60.0
@@ -52,11 +61,16 @@ STOPPED_SECONDS = 0.2
 GONE = "does not run"
 # A container's name -> what the engine knows of it.
 Inspect = Callable[[str], Optional[ContainerDetails]]
+# Service -> when its containers have failed on this node. It outlasts a watcher, so the pauses grow while a service goes round the nodes.
+_failed_at: Dict[str, List[float]] = {}
 
 
 @dataclass
 class Container:
-    """Holds what is known of one container. since: when its process was first seen. excused: until when its failure is being handled."""
+    """Holds what is known of one container. since: when its process was first seen. excused: until when its failure is being handled.
+
+    paused: until when its restart is put off.
+    """
 
     rid: str
     name: str
@@ -68,12 +82,16 @@ class Container:
     passed: bool = False
     misses: int = 0
     excused: float = 0.0
+    paused: Optional[float] = None
+    is_gone: bool = False
+    run: Optional[Tuple[str, str]] = None
 
     def check(self, config: Config, host: Host, inspect: Inspect) -> str:
         """Return HEALTHY, STARTING, or why the container has failed."""
         if self.own_health or not self._runs(host):
             self._note_state(inspect(self.name), config, host)
-        if not self._runs(host):
+        self.is_gone = not self._runs(host)
+        if self.is_gone:
             return GONE
         if self.own_health == "unhealthy":
             return "fails its own health check"
@@ -95,7 +113,11 @@ class Container:
             self.since = host.monotonic()
             self.passed = False
             self.misses = 0
+        # A run may also begin and end between two checks.
+        if identify_run(found) != self.run:
+            self.run = identify_run(found)
             self.excused = 0.0
+            self.paused = None
         self.pid = found.pid
         self.own_health = found.health
         address = found.addresses.get(config.network)
@@ -179,6 +201,7 @@ class Watcher:
         self._failures: List[float] = []
         self._stops = Stops(config, [*names, *(container.rid for container in retried)], hosting)
         self._said = ""
+        self._reported = ""
         self._has_host_names = False
 
     def run(self, warned: Callable[[], None]) -> None:
@@ -194,16 +217,22 @@ class Watcher:
                 verdicts = [*map(self._attend, self._containers), *map(self._retry, self._retried)]
                 for described in self._described.values():
                     keep_log(described)
-                before = self._said
                 self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
-                if before != self._said and {before, self._said} - {"", HEALTHY, STARTING}:
-                    warned()
+                self._report_change(warned)
                 self._keep_host_names()
                 deaths.watch(
                     "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
                 )
                 self._await_next_check(woken, began + self._config.health_interval)
                 woken.clear()
+
+    def _report_change(self, warned: Callable[[], None]) -> None:
+        """The agent restarts a container as soon as it hears of its end, so it hears nothing during a pause."""
+        if any(container.paused and container.paused > self._host.monotonic() for container in self._containers):
+            return
+        if self._reported != self._said and {self._reported, self._said} - {"", HEALTHY, STARTING}:
+            warned()
+        self._reported = self._said
 
     def _keep_host_names(self) -> None:
         if not self._has_host_names:
@@ -215,7 +244,17 @@ class Watcher:
         while self._stops.has_stopped_containers() and self._host.monotonic() < due:
             if woken.wait(STOPPED_SECONDS) or self._stops.has_news():
                 return
+        now = self._host.monotonic()
+        due = min([due, *(container.paused for container in self._containers if container.paused and container.paused > now)])
+        restarting = [container for container in self._containers if container.is_gone and container.excused > now]
+        while restarting and self._host.monotonic() + RESTARTING_SECONDS < due:
+            if woken.wait(RESTARTING_SECONDS) or any(map(self._has_run_again, restarting)):
+                return
         woken.wait(due - self._host.monotonic())
+
+    def _has_run_again(self, container: Container) -> bool:
+        found = self._feed.engine.find_container(self._config.engine, container.name)
+        return found is not None and identify_run(found) != container.run
 
     def _inspect(self, name: str) -> Optional[ContainerDetails]:
         """Each new process of a container is seen here first."""
@@ -245,8 +284,8 @@ class Watcher:
                 return stopped
             if verdict in (HEALTHY, STARTING):
                 return verdict
-            if self._host.monotonic() >= container.excused and self._may_act(cluster := self._feed.read()):
-                self._replace(container, why, cluster)
+            if self._host.monotonic() >= max(container.excused, container.paused or 0.0):
+                self._handle_failure(container, why, self._feed.read())
         except HaError as error:
             return f"{why}, and the agent cannot be told: {error}"
         return why
@@ -270,25 +309,91 @@ class Watcher:
     def _may_act(self, cluster: Cluster) -> bool:
         """A frozen instance, a fenced one, and one that the agent works on, are left alone."""
         path = self._config.path
-        if self._host.read(self._config.file(FENCED)) is not None:
+        if self._is_fenced() or not (cluster.restarts(path) or self._restarts_alone(cluster)):
             return False
-        return cluster.restarts(path) and not cluster.object(path).instances[cluster.local].state.endswith("ing")
+        return not cluster.object(path).instances[cluster.local].state.endswith("ing")
 
-    def _replace(self, container: Container, why: str, cluster: Cluster) -> None:
-        config = self._config
-        host = self._host
+    def _is_fenced(self) -> bool:
+        return self._host.read(self._config.file(FENCED)) is not None
+
+    def _restarts_alone(self, cluster: Cluster) -> bool:
+        """Is the node held, while it has a majority and no other node has taken over?"""
+        path = self._config.path
+        if not runs_under_hold(path, cluster) or not cluster.has_majority():
+            return False
+        return cluster.object(path).topology == "flex" or not (cluster.staying(path) or cluster.untold(path))
+
+    def _handle_failure(self, container: Container, why: str, cluster: Cluster) -> None:
+        path = self._config.path
+        if not self._may_act(cluster):
+            return
+        is_held = not cluster.restarts(path)
+        # The node's retries move an instance that has failed.
+        if not is_held and cluster.object(path).instances[cluster.local].state in RETRIED:
+            return
         now = self._host.monotonic()
-        self._failures = [*(moment for moment in self._failures if now - moment < WINDOW_SECONDS), now]
+        _failed_at[path] = [moment for moment in _failed_at.get(path, ()) if now - moment < WINDOW_SECONDS]
+        self._failures = [moment for moment in self._failures if now - moment < WINDOW_SECONDS]
+        heir = None if is_held else self._choose_heir(cluster)
+        pause = PAUSES[min(len(_failed_at[path]), len(PAUSES) - 1)]
+        if pause and not heir and container.is_gone and container.paused is None:
+            container.paused = now + pause
+            return
+        _failed_at[path].append(now)
+        self._failures.append(now)
+        container.paused = None
         container.excused = now + RESTART_SECONDS
-        heir = next(iter(cluster.standbys(config.path, after=cluster.local)), "")
-        if len(self._failures) > config.restarts and heir and cluster.object(config.path).topology != "flex":
-            refusal = order_switch(config.path, heir, host)
-            if refusal is None:
-                LOG.warning("%s; the service moves to %s", why, heir)
-                return
+        if not heir or not self._move_service(heir, why, cluster):
+            self._restart_container(container, why, is_held)
+
+    def _choose_heir(self, cluster: Cluster) -> Optional[str]:
+        """Return the node to which the service moves at this failure; None if it stays."""
+        path = self._config.path
+        if len(self._failures) < self._config.restarts or cluster.object(path).topology == "flex":
+            return None
+        return next(iter(cluster.standbys(path, after=cluster.local)), None)
+
+    def _move_service(self, heir: str, why: str, cluster: Cluster) -> bool:
+        """Return whether the move has begun."""
+        path = self._config.path
+        if any(instance.frozen for instance in cluster.other_instances(path)):
+            # A switch would thaw them. The stop waits for this watcher's end, so it needs a thread and a host of its own.
+            LOG.warning("%s; the service moves to a node where it is not frozen", why)
+            Thread(target=_give_way, args=(path,), name=f"move {path}", daemon=True).start()
+            return True
+        refusal = order_switch(path, heir, self._host)
+        if refusal is None:
+            LOG.warning("%s; the service moves to %s", why, heir)
+        else:
             LOG.warning("%s; the service moves to %s, which the agent refuses: %s", why, heir, refusal)
-        LOG.warning("%s; the agent restarts it", why)
+        return refusal is None
+
+    def _restart_container(self, container: Container, why: str, is_held: bool) -> None:
+        config = self._config
+        engine = open_engine(config.engine, self._host, COMMAND_SECONDS)
+        LOG.warning("%s; %s", why, "it is started again" if is_held else "the agent restarts it")
         self._stops.excuse_end(container.rid, container.name)
         with suppress(EngineError):
-            open_engine(config.engine, host, COMMAND_SECONDS).stop_containers(container.name)
-        push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})
+            engine.stop_containers(container.name)
+        if is_held:
+            self._start_unless_fenced(container)
+        else:
+            push(self._host, config.path, {container.rid: Health(Status.DOWN, (why,))})
+
+    def _start_unless_fenced(self, container: Container) -> None:
+        engine = open_engine(self._config.engine, self._host, COMMAND_SECONDS)
+        try:
+            if not self._is_fenced():
+                engine.start_containers(container.name)
+            # A fence that has come meanwhile may have missed this container.
+            if self._is_fenced():
+                engine.remove_container(container.name, force=True)
+        except EngineError as error:
+            LOG.warning("%s does not start: %r", container.rid, error.words)
+
+
+def _give_way(path: str) -> None:
+    try:
+        give_way(path, Host())
+    except HaError as error:
+        LOG.warning("%s", error)

@@ -174,6 +174,20 @@ def test_a_sender_that_returns_with_an_old_ledger_repeats_nothing():
     assert world.run(HOUR) == []
 
 
+def test_a_member_that_is_tried_again_and_again_is_told_once():
+    """The agent forgets its failure at each try."""
+    world = World()
+
+    def run_member(avail, state, seconds):
+        instances = {"n1": Instance("n1", "up"), "n2": Instance("n2", "up"), "n3": Instance("n3", avail, state=state)}
+        world.objects[SHOP] = Object(SHOP, NODES, instances, "flex", "ha", {"DEFAULT": {"flex_target": "3"}})
+        return world.run(seconds)
+
+    told = [message for _ in range(10) for state in ("start failed", "ready") for message in run_member("down", state, 10)]
+    assert titles(told) == [f"prod: {SHOP} has a failed instance"]
+    assert len(run_member("up", "idle", 120)) == 1
+
+
 def test_restarts_of_the_node_processes_repeat_and_lose_nothing():
     """As after an upgrade. A return during the restart is still told."""
     world = World()
@@ -224,8 +238,8 @@ def test_planned_stops_and_moves_are_no_faults():
     """A switch, a stop of the service, a stop of its instance, and a reboot."""
     world = World()
     for node, avail, more in (
-        ("n1", "warn", {"state": "stopping", "ordered": True}),
-        ("n2", "down", {"state": "starting", "ordered": True}),
+        ("n1", "warn", {"state": "stopping", "order": "placed@"}),
+        ("n2", "down", {"state": "starting", "order": "placed@"}),
         ("n2", "up", {}),
         ("n2", "up", {"state": "stopping"}),
         ("n2", "down", {}),
@@ -268,7 +282,7 @@ def test_the_documents_of_a_real_agent_tell_a_death_from_a_stop(sample, expected
 def test_a_service_that_fails_and_moves_is_told_once():
     """Its watcher restarts it first, which is no event, and then moves it by the same order as a person."""
     world = World()
-    for avail, more in (("warn", {}), ("up", {}), ("warn", {"state": "stopping", "ordered": True})):
+    for avail, more in (("warn", {}), ("up", {}), ("warn", {"state": "stopping", "order": "placed@"})):
         world.place(SHOP, "n1", avail, **more)
         assert world.run(5) == []
     world.place(SHOP, "n2")
