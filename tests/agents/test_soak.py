@@ -1,4 +1,4 @@
-"""The schedules of `make soak` that once failed, and the end of a node process."""
+"""The schedules of `make soak-stores` that once failed, and the end of a node process."""
 
 import subprocess
 import sys
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-RUN = Path(__file__).parents[1] / "soak" / "run.py"
+RUN = Path(__file__).parents[1] / "soak" / "stores" / "run.py"
 FOUND = ["kill:redis:0 partition:patroni:8 follower:redis:0"]
 
 

@@ -1,86 +1,144 @@
-"""Random faults on real agents, under writers of Redis, MongoDB and PostgreSQL. Exit code 1: something did not hold."""
+"""`make soak`: faults under an imported project, on nodes that boot. Exit code 1: something did not hold."""
+
+from __future__ import annotations
 
 import argparse
-import contextlib
-import functools
 import itertools
 import os
 import random
+import signal
 import sys
-import tempfile
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "bench"))
+from tests.soak.faults import MAKERS
+from tests.soak.nodes import Nodes
+from tests.soak.outcome import Outcome, describe_outcome, list_failures
+from tests.soak.runs import find_overlaps, list_changes
+from tests.soak.schedule import GRAMMAR, KINDS, ROLES, Fault, draw_faults, read_fault
+from tests.soak.stage import NotHealed, Stage
+from tests.support.clusters.held_lab import TREE, HeldLab, LabError
+from tests.support.sites import tally_site
 
-from agent_stage import HaLab, agents
-from schedule import drawn, fault, shrunk
-from soaked import Soaked
+# A cluster needs some seconds to notice a fault, and looks healthy until then.
+NOTICE_SECONDS = 10
+WORDS = f"""A fault is {GRAMMAR}, and A+5+B makes B 5 s after the end of A.
+A victim is a node, or the node of {", ".join(ROLES)}. The kinds:
 
-LOGS = Path(__file__).resolve().parents[2] / "build" / "soak"
-# The agent may hang, and the logs matter most then. om.log is the output of agent 3's daemon.
-TAILS = """
-ps -ef; timeout -s KILL 20 sh -c "om mon; om '*/svc/*' print status"
-find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400
-tail -v -n 5000 /var/log/om.log
-"""
+""" + "\n".join(f"  {read_fault(name)!s:20}{kind.what}" for name, kind in KINDS.items())
 
 
-def say(line):
+def say(line: str) -> None:
     print(time.strftime("%T"), line, flush=True)
 
 
-def report(lab, failure):
-    """Say what has failed, and keep the nodes' logs. An overloaded machine misses time-outs too, so the load is part of it."""
-    # Each failure has its own folder: the search for a shorter list of faults fails again, maybe for another reason.
-    logs = LOGS / time.strftime("%Y%m%d-%H%M%S")
-    say(failure)
-    say(f"the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {logs}")
-    logs.mkdir(parents=True)
-    for node in lab.alive():
-        (logs / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS], seconds=120.0).out)
+def make_fault(stage: Stage, fault: Fault, victims: list[str]) -> float:
+    """Make a fault and those that follow it, note their nodes in ``victims``, and return the end of the last one."""
+    node = fault.victim and stage.find_node(fault.victim)
+    victims += filter(None, [node])
+    ended = MAKERS[fault.kind](stage, node, fault.seconds)
+    if fault.then is None:
+        return ended
+    time.sleep(fault.delay)
+    return make_fault(stage, fault.then, victims)
 
 
-def failing(agent, faults, seconds=float("inf"), round_trip=0):
-    """The faults up to the first after which something did not hold; empty when all went well. On a new cluster."""
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Soaked(HaLab(agent, round_trip), Path(folder))) as cluster:
-        try:
-            cluster.begin()
-        except AssertionError as error:
-            report(cluster.lab, f"agent {agent.version}: not whole before any fault: {error}")
-            sys.exit(1)
-        done, end = [], time.monotonic() + seconds
-        for one in itertools.takewhile(lambda _: time.monotonic() < end, faults):
-            done.append(one)
-            try:
-                node, healed = cluster.suffer(one)
-                say(f"agent {agent.version}, fault {len(done)}: {one} on {node}: all holds after {healed:.0f} s")
-            except AssertionError as error:
-                report(cluster.lab, f"agent {agent.version}, fault {len(done)}: {one}: VIOLATION: {error}")
-                return done
-    return []
+def suffer_fault(stage: Stage, fault: Fault, since: float, victims: list[str]) -> Outcome:
+    """since: the end of the fault before, so that no moment goes unjudged."""
+    ended = since
+    healthy = None
+    trouble = None
+    lost = {}
+    try:
+        ended = make_fault(stage, fault, victims)
+        time.sleep(max(0, since + NOTICE_SECONDS - time.monotonic()))
+        seen = stage.await_healthy()
+        lost = stage.client.count_new_losses()
+        healthy = seen
+    except NotHealed as error:
+        trouble = str(error)
+    except (LabError, OSError) as error:
+        trouble = f"a step of the soak has failed: {error}"
+    stretches = stage.witness.list_stretches()
+    changes = list_changes(stretches, since, time.monotonic())
+    overlaps = find_overlaps(stretches, stage.wakes, since)
+    return Outcome(since, ended, healthy, trouble, stage.client.list_gaps(since), changes, stage.nodes.take_reboots(), lost, overlaps)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "faults", nargs="*", type=fault, metavar="KIND:VICTIM:SECONDS", help="make these, and no random ones; A+2+B makes B 2 s after A"
-    )
-    parser.add_argument("--seconds", type=float, default=600, help="for each agent")
-    parser.add_argument("--count", type=int, help="make so many faults on each agent, however long that takes")
-    parser.add_argument("--round-trip", type=float, default=0, metavar="MS", help="between any two nodes")
+def suffer_faults(stage: Stage, faults: Iterable[Fault], keep_going: bool) -> bool:
+    """Print a line for each fault, and return whether everything has held."""
+    try:
+        stage.await_healthy()
+    except NotHealed as error:
+        say(f"FAILED before any fault: {error}; the logs are in {stage.keep_logs('before')}")
+        return False
+    has_held = True
+    for number, fault in enumerate(faults, 1):
+        victims: list[str] = []
+        outcome = suffer_fault(stage, fault, time.monotonic(), victims)
+        where = f" on {' and '.join(victims)}" if victims else ""
+        limit = f" | limit: {KINDS[fault.kind].limit}" if KINDS[fault.kind].limit and not fault.then else ""
+        say(f"{number}. {fault}{where} | {describe_outcome(outcome)} | load {os.getloadavg()[0]:.0f}{limit}")
+        if failures := list_failures(outcome):
+            say(f"FAILED: {'; '.join(failures)}; the logs are in {stage.keep_logs(str(number))}")
+            has_held = False
+            if outcome.trouble or not keep_going:
+                break
+    return has_held
+
+
+def read_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, epilog=WORDS, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("lab", type=Path, help="the directory of `make lab`; without a lab there, one is started")
+    parser.add_argument("only", nargs="*", metavar="FAULT", help="make these in their order, and no random ones")
+    parser.add_argument("--agent", help="of a new lab")
+    parser.add_argument("--count", type=int, default=50, help="of random faults")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
-    given, found = parser.parse_args(), agents(say)
-    play = functools.partial(failing, round_trip=given.round_trip / 1000)
-    if given.faults:
-        return not found or any(play(agent, given.faults) for agent in found)
-    say(f"seed {given.seed}")
-    for agent in found:
-        if failed := play(agent, itertools.islice(drawn(given.seed), given.count), float("inf") if given.count else given.seconds):
-            short = shrunk(failed, functools.partial(play, agent))
-            say(f"add this to FOUND in tests/agents/test_soak.py: {' '.join(map(str, short))}")
-            return True
-    return not found
+    parser.add_argument("--patience", type=float, default=180, help="the seconds for each recovery")
+    parser.add_argument("--keep-going", action="store_true", help="go on after a failure, if the cluster is healthy again")
+    options = parser.parse_intermixed_args()
+    try:
+        options.only = [read_fault(word) for word in options.only]
+    except ValueError as error:
+        parser.error(str(error))
+    return options
+
+
+def soak_lab(lab: HeldLab, options: argparse.Namespace) -> bool:
+    nodes = Nodes(lab)
+    if not tally_site.is_imported(lab):
+        tally_site.import_project(lab, say)
+    folder = TREE / "build" / "soak" / time.strftime("%Y%m%d-%H%M%S")
+    folder.mkdir(parents=True)
+    faults = options.only or list(itertools.islice(draw_faults(options.seed), options.count))
+    say(f"{'' if options.only else f'seed {options.seed}: '}{' '.join(map(str, faults))}; the logs are in {folder}")
+    has_held = suffer_faults(Stage(lab, nodes, folder, options.patience), faults, options.keep_going)
+    if has_held:
+        say(f"all {len(faults)} faults have ended with a healthy cluster and no command")
+    return has_held
+
+
+def main() -> int:
+    options = read_options()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    lab = HeldLab(options.lab)
+    is_own = not lab.is_held()
+    has_held = False
+    try:
+        if is_own:
+            say(f"starting a lab in {lab.directory}")
+            lab.start(*(("--agent", options.agent) if options.agent else ()))
+        has_held = soak_lab(lab, options)
+    except LabError as error:
+        say(f"FAILED: {error}")
+    except KeyboardInterrupt:
+        say("interrupted")
+    if is_own and has_held:
+        lab.order("quit")
+    elif is_own and lab.is_held():
+        say(f"the lab stays as it is; `{lab.directory}/lab quit` ends it")
+    return 0 if has_held else 1
 
 
 if __name__ == "__main__":

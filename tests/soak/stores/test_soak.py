@@ -1,4 +1,4 @@
-"""The schedules of `make soak`."""
+"""The schedules of `make soak-stores`."""
 
 import itertools
 import runpy
