@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from osvc_ha.cluster.freezes import HELD_AT
 from osvc_ha.lab.processes import wait_until
 from tests.support.nodes import containers, namespaces
 from tests.support.sites import applications
@@ -24,6 +25,7 @@ class Node:
     def __init__(self, machines, engine):
         self.machines, self.engine, self.objects = machines, engine, {}
         self.agent = "3"
+        self.frozen = False
         self.sh("umask 077; echo admins >/root/password")
         for name, port in STORES.items():
             self.sh(f"cd /root; echo 'requirepass admins' >{name}.conf; redis-server /root/{name}.conf --port {port} --daemonize yes")
@@ -38,7 +40,7 @@ class Node:
     def declare(self, name, env, sections=None):
         config = {"env": env, **(sections or {"container#1": {"name": name}})}
         self.objects[f"prod/svc/{name}"] = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}, "config": config}
-        nodes = {"n1": {"alive": True, "labels": {"osvc_ha_address": self.machines.addresses["n1"]}}}
+        nodes = {"n1": {"alive": True, "frozen": self.frozen, "labels": {"osvc_ha_address": self.machines.addresses["n1"]}}}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}, "agent": self.agent}
         self.sh(f"echo '{json.dumps({**head, 'nodes': nodes, 'objects': self.objects})}' >/root/cluster.json")
 
@@ -196,6 +198,30 @@ def test_a_container_that_a_person_has_stopped_waits_for_its_start(node, agent):
     await_state("was stopped", 1)
     node.sh(f"touch {own}/stopped-without-agent")
     wait_until("its removal, before another node starts it", lambda: "shop" not in node.sh("docker ps -a --format={{.Names}}"), 60, 0.2)
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
+def test_the_watcher_restarts_a_crashed_container_while_its_node_is_held(node):
+    """The agent restarts nothing there. A person's `docker stop` still holds."""
+    node.frozen = True
+    node.declare("shop", {})
+    node.do("provision", "shop")
+    node.sh(f"mkdir -p /root/agent/var/lsnr /root/agent/var/node; touch -d @{HELD_AT:.0f} /root/agent/var/node/frozen")
+    node.run_node_process("OSVC_ROOT_PATH=/root/agent")
+    node.run("shop", "httpd -f", WEB, "-d --name shop --stop-timeout 0")
+    node.do("start", "shop", "--set health_interval=1")
+    own = "/run/osvc_ha/applications/prod.shop"
+
+    def await_log(said, count):
+        wait_until(said, lambda: node.sh(f"cat {own}/log").count(said) >= count, 60, 0.2)
+
+    await_log("healthy", 1)
+    node.sh("docker kill shop")
+    await_log("healthy", 2)
+    assert node.sh("docker ps -q") != ""
+    node.sh("docker stop shop")
+    await_log("was stopped by a person", 1)
+    assert node.sh("docker ps -q") == ""
 
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
