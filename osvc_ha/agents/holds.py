@@ -13,8 +13,10 @@ from typing import Optional
 from osvc_ha.agents.jobs.process import DIRECTORY
 from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.agents.sockets import find_var_directory
-from osvc_ha.cluster.freezes import HELD_AT, NODE
+from osvc_ha.cluster.freezes import NODE
+from osvc_ha.cluster.types import HELD_AT
 from osvc_ha.host import Host
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError
 
 # While it exists, the node is held. It has one sentence that says why.
@@ -83,6 +85,15 @@ def release_node(host: Host) -> None:
     """Remove the node's hold. Both agents watch that file."""
     if is_held(NODE):
         host.remove(locate_flag(NODE))
+        # Agent 2.1 renews that time only when it is stopped.
+        with suppress(OSError):
+            _locate_last_shutdown().touch()
+
+
+def adopt_as_hold(path: str) -> None:
+    """Turn a freeze that the agent has made by itself into a hold."""
+    with suppress(FileNotFoundError):
+        os.utime(locate_flag(path), (HELD_AT, HELD_AT))
 
 
 def release_instance(path: str, agent: str, host: Host) -> None:
@@ -112,9 +123,28 @@ def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
         act_on_instance(path, "stop_instance", agent, host, seconds)
 
 
+@answerable
+def stop_instance_here(host: Host, path: str, agent: str, seconds: float) -> None:
+    """Stop this node's instance for the node that asks."""
+    stop_instance(path, agent, host, seconds)
+
+
+def is_from_creation(path: str, host: Host) -> bool:
+    """Is an instance's flag the first file that was made for it? An agent freezes before it installs a config that is new to its node."""
+    flag = locate_flag(path)
+    done = host.run(["stat", "--format=%.9W", "--", str(flag), *(str(flag.with_name(name)) for name in host.names(flag.parent))])
+    births = [float(birth.replace(",", ".")) for birth in done.out.split()]
+    # A file system that does not keep the times of birth has 0.
+    return done.code == 0 and 0 < births[0] <= min(births) and births[0] < max(births)
+
+
+def _locate_last_shutdown() -> Path:
+    return find_var_directory() / "last_shutdown"
+
+
 def hold_for_rejoin(host: Host) -> None:
     """Keep a starting agent from freezing anything by itself: it finds its node frozen, and no peer's freeze is new to it."""
-    mark = find_var_directory() / "last_shutdown"
+    mark = _locate_last_shutdown()
     since = host.now()
     with suppress(FileNotFoundError):
         since = min(since, mark.stat().st_mtime)

@@ -48,8 +48,8 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, 
         reported = entry.get(name + suffix)
         return float(reported) if isinstance(reported, (int, float)) else moment(str(reported), exact=True) or 0.0
 
-    flags = {path: Flag(time(reported, "frozen"), time(own, "global_expect_updated")) for path, (reported, own) in services.items()}
-    flags[NODE] = Flag(time(status, "frozen"), max(time(monitor, "global_expect_updated"), time(monitor, "local_expect_updated")))
+    flags = {path: Flag(time(reported, "frozen")) for path, (reported, _) in services.items()}
+    flags[NODE] = Flag(time(status, "frozen"), time(monitor, "local_expect_updated"))
     arbitrators = [at(status, "arbitrators", name) for name in at(status, "arbitrators")]
     weights = [(arbitrator.get("weight") or 1, arbitrator.get("status") == "up") for arbitrator in arbitrators]
     return Report(
@@ -61,6 +61,8 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, 
         {path: tuple(_lines(at(reported, "resources"))) for path, (reported, _) in services.items()},
         {path: _list_down(at(reported, "resources")) for path, (reported, _) in services.items()},
         {path: _list_warnings(at(reported, "resources")) for path, (reported, _) in services.items()},
+        {path: time(reported, "last_started") for path, (reported, _) in services.items() if f"last_started{suffix}" in reported},
+        {path: time(own, f"{state}_updated") for path, (_, own) in services.items()},
     )
 
 

@@ -1,4 +1,4 @@
-"""Tells for how long this node's daemon has sent no heartbeat, because it has ended or does not run.
+"""Tells whether this node's daemon lives, and whom it and its peers hear.
 
 A busy daemon answers late while its heartbeats go on. So the daemon also counts as alive while it takes CPU.
 """
@@ -10,16 +10,17 @@ import math
 import socket
 import struct
 import threading
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Tuple
+from typing import Dict, Optional, Tuple
 from urllib.parse import urlencode
 
-from osvc_ha.agents import raw, rest
+from osvc_ha.agents import rest
 from osvc_ha.agents.follow import ROUTE
+from osvc_ha.agents.hearing import Hearing, Hearsay, ask_hearing
 from osvc_ha.agents.monitors import at
 from osvc_ha.agents.sockets import AgentSocket, find_agent, local_name
+from osvc_ha.cluster.majority import ANNOUNCING, LEAST_SECONDS, NOT_BEATING, Signs
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.connect import connect
@@ -27,96 +28,97 @@ from osvc_ha.machine.http_client import Stream
 from osvc_ha.planner.errors import HaError
 
 ASK_SECONDS = 0.7
+# Agent 3 tells whom its peers hear only with a copy of its whole status, which takes it ten times as long as its list of nodes.
+WHOLE_SECONDS = 3.0
 CREDENTIALS = struct.Struct("3i")
-# With these states a daemon tells its peers that it will be back.
-ANNOUNCING = ("maintenance", "upgrade")
-# A daemon answers before it sends heartbeats. Agent 3 also has no state while it ends.
-NOT_BEATING = ("", "init")
 
 
 class Pulse:
-    """Watches the daemon. alive_at: its last sign of life (Host.monotonic)."""
+    """Watches the daemon."""
 
     def __init__(self, host: Host) -> None:
-        self.alive_at = host.monotonic()
         self._host = host
+        self._hearsay = Hearsay(host)
         # The daemon that has listened last: its pid, its state, and the CPU that it had taken at the last check.
         self._pid = 0
         self._state = "idle"
         self._work: Tuple[object, ...] = ()
-        # Whether it has replaced another and is still beginning, and its last sign of life in that time.
-        self._is_new = False
-        self._begun_at = -math.inf
-        # A moment before it has told its peers of a restart or a stop, and the daemon that has said so in its events.
-        self._announced_at = -math.inf
-        self._announcer = 0
+        # The last sign of life of a daemon that has replaced another and is still beginning.
+        self._begun_at: Optional[float] = None
+        # The daemon that has told its peers of a restart or a stop.
+        self._announcer: Optional[int] = None
         self._listener = threading.Thread()
+        self._hearing: Optional[Hearing] = None
+        self._heard_at = -math.inf
 
-    def check(self) -> bool:
-        """Return whether the daemon is alive now."""
-        asked = self._host.monotonic()
+    @property
+    def is_announced(self) -> bool:
+        """Do the peers wait for a daemon that has said it will be back? The first heartbeat of a new one ends their patience."""
+        has_stalled = self._begun_at is not None and self._host.monotonic() - self._begun_at >= LEAST_SECONDS
+        return self._announcer is not None and not has_stalled
+
+    def check(self, elapsed: float, timeout: float, closely: bool) -> Signs:
+        """Return the daemon's signs. timeout: the heartbeat's. closely: nothing that was read earlier will do."""
         earlier = self._pid
-        if not (self._ask_daemon() or self._has_worked() or self._pid != earlier):
-            return False
-        if self._is_new:
-            self._begun_at = asked
-        if self._state in NOT_BEATING:
-            return False
-        self.alive_at = asked
-        return True
-
-    def is_overdue(self, allow: Callable[[bool], float]) -> bool:
-        """Has the daemon been silent for too long? allow: the seconds, by whether it has told its peers of a restart or a stop."""
-        now = self._host.monotonic()
-        # The first heartbeat of a new daemon ends the patience that the peers had with the last one.
-        if self._is_new and now - self._begun_at >= allow(False):
-            return True
-        return now - self.alive_at >= allow(False) and now - self._announced_at >= allow(True)
+        hearing = self._ask_daemon(timeout, closely)
+        is_alive = hearing is not None or self._has_worked() or self._pid != earlier
+        if is_alive and self._begun_at is not None:
+            self._begun_at = self._host.monotonic()
+        if hearing is None:
+            is_beating = is_alive and self._state not in (*NOT_BEATING, *ANNOUNCING)
+            return Signs(elapsed, is_alive=is_beating, is_announced=self.is_announced)
+        return Signs(elapsed, hearing.words, is_alive=True, is_announced=self.is_announced, votes=hearing.votes)
 
     def _has_worked(self) -> bool:
         before = self._work
         self._work = processes.read_ticks(self._pid, self._host)
         return bool(self._work) and self._work[:1] == before[:1] and self._work != before
 
-    def _ask_daemon(self) -> bool:
+    def _ask_daemon(self, timeout: float, closely: bool) -> Optional[Hearing]:
         try:
             agent = find_agent()
             # A new daemon listens before it answers, and while the last one is still ending.
-            if not self._pid or not self._host.alive(self._pid) or self._announced_at > -math.inf:
+            if not self._pid or not self._host.alive(self._pid) or self._announcer is not None:
                 self._note_daemon(_find_listener(agent.socket))
-            self._state = self._read_state(agent)
+            hearing = self._read_hearing(agent, timeout, closely)
         except (HaError, OSError):
-            return False
+            return None
         self._work = processes.read_ticks(self._pid, self._host)
+        self._state = hearing.words[local_name()].state
         if self._state in NOT_BEATING:
-            return True
-        self._is_new = False
+            return hearing
+        self._begun_at = None
         if self._state in ANNOUNCING:
-            self._note_announcement()
+            self._announcer = self._pid
         # The announcement may have come by the stream after this answer was made.
-        elif self._announcer != self._pid:
-            self._announced_at = -math.inf
+        elif self._announcer != self._pid or agent.agent == "2.1":
+            self._announcer = None
         if agent.agent == "3" and not self._listener.is_alive():
             self._listener = threading.Thread(target=self._hear_announcement, args=(agent, self._pid), name="announcements", daemon=True)
             self._listener.start()
-        return True
+        return hearing
 
     def _note_daemon(self, pid: int) -> None:
         if self._pid not in (0, pid):
-            self._is_new = True
+            self._begun_at = self._host.monotonic()
             self._state = "init"
         self._pid = pid
 
-    def _note_announcement(self) -> None:
-        if self._announced_at == -math.inf:
-            self._announced_at = self.alive_at
-
-    def _read_state(self, agent: AgentSocket) -> str:
+    def _read_hearing(self, agent: AgentSocket, timeout: float, closely: bool) -> Hearing:
         if agent.agent == "2.1":
-            status = raw.ask(self._host, agent.socket, "daemon_status", raw.NO_OBJECTS, seconds=ASK_SECONDS)
-            return str(at(status, "monitor", "nodes", local_name(), "monitor").get("status", ""))
-        items = rest.get(self._host, agent.socket, f"/api/node?{urlencode({'node': local_name()})}", seconds=ASK_SECONDS).get("items")
-        return str(at(items[0], "data", "monitor").get("state", "")) if isinstance(items, list) and items else ""
+            return self._hearsay.complete(ask_hearing(agent, timeout, self._host, ASK_SECONDS), timeout)
+        known = self._hearing
+        is_recent = not closely and self._host.monotonic() - self._heard_at < WHOLE_SECONDS
+        if known and is_recent and self._list_states(agent) == {name: word.state for name, word in known.words.items()}:
+            return known
+        self._heard_at = -math.inf
+        self._hearing = ask_hearing(agent, timeout, self._host, ASK_SECONDS)
+        self._heard_at = self._host.monotonic()
+        return self._hearing
+
+    def _list_states(self, agent: AgentSocket) -> Dict[str, str]:
+        items = rest.get(self._host, agent.socket, "/api/node", seconds=ASK_SECONDS).get("items") or ()
+        return {str(at(item, "meta").get("node")): str(at(item, "data", "monitor").get("state", "")) for item in items}
 
     def _hear_announcement(self, agent: AgentSocket, pid: int) -> None:
         """Agent 3 ends half a second after its announcement, which a question each second would miss."""
@@ -129,7 +131,6 @@ class Pulse:
                     *lines, rest_of_line = (rest_of_line + chunk).split(b"\n")
                     if any(map(_announces, lines)):
                         self._announcer = pid
-                        self._note_announcement()
             finally:
                 stream.close()
 

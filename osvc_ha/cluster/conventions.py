@@ -14,6 +14,8 @@ GIVEN_FILES = "files"
 # There too: the hosts file of each container on a project's network, and the mark of a start that has come past the containers.
 HOSTS_FILES = "names"
 STARTED_FILE = "started"
+# There too, while the guard has paused or ended the containers.
+FENCED_FILE = "stopped-without-agent"
 LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
-from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, find_peer_ahead, hindrance
+from osvc_ha.cluster.freezes import Report, Reports, is_held
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.networks import has_table
 from osvc_ha.cluster.retries import is_retried
@@ -42,8 +41,8 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
         whole = sum(instance.avail == "up" for instance in instances) >= service.count_wanted()
         return SERVING if whole and not failed and all(instance.avail in ("up", *RESTING) for instance in instances) else DEGRADED
 
-    def is_held(instance: Instance) -> bool:
-        frozen = instance.frozen and service.path not in by_the_agent(cluster, reports, instance.node)
+    def is_kept_down(instance: Instance) -> bool:
+        frozen = instance.frozen and not is_held(reports, instance.node, service.path)
         return (
             instance.avail in RESTING
             and not instance.starting
@@ -52,7 +51,7 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
 
     # Without any report on a living node, nobody knows of a stop.
     unheard = not instances and not any(instance.avail == "n/a" for instance in service.instances.values()) and bool(service.scope)
-    return DOWN if failed or unheard or not all(map(is_held, instances)) else STOPPED
+    return DOWN if failed or unheard or not all(map(is_kept_down, instances)) else STOPPED
 
 
 def waits_for_import(service: Object) -> bool:
@@ -86,14 +85,28 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
         unfreeze = _on(name, spelled(cluster.agent, "thaw_node"))
         if reports.get(name, Report()).joining:
             yield Reason("", name, JUST_STARTED)
-        elif NODE in by_the_agent(cluster, reports, name):
-            ahead = find_peer_ahead(replace(cluster, local=name), reports)
-            why = hindrance(cluster, reports) or (ahead and f"the hook undoes that after {ahead} has started its services")
-            then = "start the missing nodes; if they are lost for good: osvc-ha recover SERVICE" if not cluster.has_majority() else ""
-            yield Reason("", name, f"frozen by its agent at the start; {why or 'the hook undoes that'}", then or _on(name, "osvc-ha thaw"))
+        elif cluster.node(name).held:
+            yield Reason("", name, *_explain_hold(name, cluster, reports))
         elif cluster.node(name).frozen:
-            who = "by a person or a drain, or by its agent where the hook is missing" if name in reports else "by its agent or a person"
-            yield Reason("", name, f"frozen {who}", unfreeze)
+            yield Reason("", name, "frozen by a person or a drain", unfreeze)
+
+
+def _explain_hold(name: str, cluster: Cluster, reports: Reports) -> Tuple[str, str]:
+    """Return why osvc_ha has frozen a node, and the remedy."""
+    alive = cluster.alive()
+    missing = " and ".join(sorted(set(cluster.nodes) - set(alive)))
+    if missing and not cluster.quorum_enabled:
+        why = f"cluster.quorum is off, so {missing} may still run services"
+        return f"starts nothing: {why}", _on(f"{name}, if {missing} is off", spelled(cluster.agent, "thaw_node"))
+    if not cluster.has_majority():
+        remedy = "start the missing nodes; if they are lost for good: osvc-ha recover SERVICE"
+        return f"starts nothing, and has paused its applications: only {len(alive)} of {len(cluster.nodes)} nodes are up", remedy
+    heard = [report.sees for node, report in reports.items() if node in alive and report.sees]
+    if len(set(heard)) > 1:
+        return "starts nothing while the nodes do not all hear each other; what runs goes on", ""
+    if all(cluster.node(node).frozen and not cluster.node(node).held for node in alive if node != name):
+        return "starts nothing, because a person has frozen all other nodes", _on(name, spelled(cluster.agent, "thaw_node"))
+    return "starts nothing for now; osvc_ha undoes that by itself", _on(name, "tail /run/osvc_ha/node/node.log")
 
 
 def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterator[Reason]:
@@ -108,7 +121,7 @@ def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterato
         instance = service.instances.get(node)
         if state != SERVING and node in cluster.nodes and (instance is None or instance.avail != "up" or not cluster.node(node).alive):
             yield Reason(service.path, node, *_why(service, node, instance, cluster, reports))
-        elif instance is not None and instance.frozen:
+        elif instance is not None and instance.frozen and not is_held(reports, node, service.path):
             why = "frozen, so the agent starts nothing of it there, not even after a reboot"
             yield Reason(service.path, node, why, _on(node, spelled(cluster.agent, "thaw_instance", path=service.path)))
 
@@ -133,11 +146,11 @@ def _why(service: Object, node: str, instance: Optional[Instance], cluster: Clus
     if instance.provisioned is False:
         return "not provisioned", f"{om} provision"
     if instance.frozen and not instance.up:
-        own = path in by_the_agent(cluster, reports, node)
-        if not own and not service.placed():
+        if is_held(reports, node, path):
+            return "osvc_ha is stopping it there", ""
+        if not service.placed():
             return "frozen by a stop or a freeze, or its deploy has not ended", f"{om} start"
-        why = "frozen by its agent at the start" if own else "frozen by a stop or a freeze"
-        return why, _on(node, spelled(cluster.agent, "thaw_instance", path=path))
+        return "frozen by a stop or a freeze", _on(node, spelled(cluster.agent, "thaw_instance", path=path))
     if not instance.up and (cluster.node(node).frozen or report.joining):
         return "its node starts nothing", ""
     if node in find_half_started(service, cluster, reports):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Optional
+from typing import List, Optional
 
 from osvc_ha.cluster.types import Sections
 
@@ -44,11 +44,25 @@ def find_earliest_takeover(config: Sections, local: str, announced: bool) -> flo
 
     config: the cluster's, with the node's own keywords in [node]. announced: the daemon has told its peers of a maintenance.
     """
-    beats = [read_heartbeat(keys, local) for name, keys in config.items() if name.startswith("hb#")] or [Heartbeat()]
-    silence = max(beat.timeout - beat.interval for beat in beats)
+    silence = max(beat.timeout - beat.interval for beat in list_heartbeats(config, local))
     grace = _find_shortest(config, "maintenance_grace_period", MAINTENANCE_SECONDS)
     # Agent 2.1 counts the grace period from the announcement, and agent 3 from the time-out.
-    return max(silence, grace if announced else 0.0) + _find_shortest(config, "ready_period", READY_SECONDS)
+    return max(silence, grace if announced else 0.0) + find_ready_period(config)
+
+
+def list_heartbeats(config: Sections, local: str) -> List[Heartbeat]:
+    """Return the timers of each heartbeat on a node; the default ones without any."""
+    return [read_heartbeat(keys, local) for name, keys in config.items() if name.startswith("hb#")] or [Heartbeat()]
+
+
+def find_longest_interval(config: Sections, local: str) -> float:
+    """Return the seconds within which each heartbeat has beaten."""
+    return max(beat.interval for beat in list_heartbeats(config, local))
+
+
+def find_ready_period(config: Sections) -> float:
+    """Return the seconds between an agent's decision and its start of a service."""
+    return _find_shortest(config, "ready_period", READY_SECONDS)
 
 
 def _find_shortest(config: Sections, keyword: str, default: float) -> float:

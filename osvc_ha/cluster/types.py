@@ -20,6 +20,9 @@ Sections = Mapping[str, Mapping[str, str]]
 _NONE: Mapping[str, str] = MappingProxyType({})
 _NO_SECTIONS: Sections = MappingProxyType({})
 
+# The time of each freeze that osvc_ha makes (freezes.py), which is in this year in every time zone.
+HELD_AT = 962_409_600.0
+HELD_YEAR = "2000"
 MOST_NAMED = 30
 UP_WORDS = frozenset({"up", "warn"})
 # The states of an instance that is being purged, on both agents.
@@ -30,6 +33,7 @@ GOING = ("unprovision", "delet", "purg", "wait non-leader")
 class Node:
     """A cluster node as the local agent sees it. alive: its heartbeat reaches this node, which is itself always alive.
 
+    held: it is frozen by osvc_ha, which undoes that by itself.
     silent: its kernel has just left many questions without an answer, so nothing is asked there.
     last_heard: for a node that is not alive, when each other node last heard its heartbeat, by that other node's clock.
     """
@@ -40,6 +44,7 @@ class Node:
     labels: Mapping[str, str] = field(default_factory=lambda: _NONE)
     silent: bool = False
     last_heard: Mapping[str, float] = field(default_factory=dict, compare=False)
+    held: bool = False
 
     @property
     def address(self) -> Optional[str]:

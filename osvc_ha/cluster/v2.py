@@ -24,7 +24,7 @@ from osvc_ha.cluster.reading import (
     strings,
     text_at,
 )
-from osvc_ha.cluster.types import Cluster, Instance, Node, Object, Sections
+from osvc_ha.cluster.types import HELD_AT, Cluster, Instance, Node, Object, Sections
 from osvc_ha.planner.errors import ObserveError
 
 AGENT = "2.1"
@@ -88,7 +88,7 @@ def _node(name: str, entry: Any, alive: bool, local: str) -> Node:
     if entry is None or (name != local and "services" not in entry and "labels" not in entry):
         return Node(name, alive)
     labels = section(entry, f"{STATUS}monitor.nodes.{name}", "labels")
-    return Node(name, alive, bool(entry.get("frozen")), strings(labels))
+    return Node(name, alive, bool(entry.get("frozen")), strings(labels), held=entry.get("frozen") == HELD_AT)
 
 
 class _Look(NamedTuple):

@@ -23,7 +23,7 @@ from osvc_ha.cluster.reading import (
     strings,
     text_at,
 )
-from osvc_ha.cluster.types import Cluster, Instance, Node, Object, Sections
+from osvc_ha.cluster.types import HELD_YEAR, Cluster, Instance, Node, Object, Sections
 from osvc_ha.planner.errors import ObserveError
 
 AGENT = "3"
@@ -86,7 +86,8 @@ def _node(name: str, entries: Mapping[str, Any], beating: bool) -> Node:
     if "labels" not in config:
         raise ObserveError(f"{where}.config.labels is missing")
     labels = some(config, f"{where}.config", "labels")
-    return Node(name, beating, _is_set(some(entry, where, "status").get("frozen_at")), strings(labels))
+    frozen_at = some(entry, where, "status").get("frozen_at")
+    return Node(name, beating, _is_set(frozen_at), strings(labels), held=str(frozen_at).startswith(HELD_YEAR))
 
 
 def _objects(about: Mapping[str, Any], configs: Mapping[str, Sections], names: Tuple[str, ...], local: str) -> Dict[str, Object]:

@@ -70,6 +70,14 @@ def set_frozen(freezers: Collection[Path], frozen: bool) -> None:
             file.write(str(int(frozen)))
 
 
+def list_pids(freezer: Path) -> List[int]:
+    """Return the processes in a freezer's cgroup; none if that has gone."""
+    try:
+        return [int(pid) for pid in freezer.with_name("cgroup.procs").read_text().split()]
+    except OSError:
+        return []
+
+
 def _await_frozen(freezers: Collection[Path]) -> None:
     """A process freezes when its system call has returned."""
     give_up = time.monotonic() + FREEZE_SECONDS

@@ -5,14 +5,17 @@ from __future__ import annotations
 import fcntl
 import os
 import struct
+import syslog
 from contextlib import suppress
 from pathlib import Path
 from typing import Optional
 
 from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError
 
 # It waits for no service and no disk. Unlike a crash, it leaves no kernel that needs a person.
 REBOOT = ("reboot", "-f", "-n")
+LOG_SECONDS = 1.0
 DEVICE = Path("/dev/watchdog")
 # With a 1 there the watchdog cannot be switched off, so an uninstall would reboot the node.
 NO_WAY_OUT = Path("/sys/class/watchdog/watchdog0/nowayout")
@@ -22,8 +25,12 @@ WATCHDOG_SECONDS = 60
 SET_TIMEOUT = 0xC0045706
 
 
-def reboot_now(host: Host) -> None:
-    """Reboot this machine."""
+def reboot_now(why: str, host: Host) -> None:
+    """Reboot this machine, and leave the reason in the system's log."""
+    syslog.openlog("osvc_ha")
+    syslog.syslog(syslog.LOG_CRIT, f"rebooting this node, because {why}")
+    with suppress(HaError):
+        host.run(["journalctl", "--sync"], LOG_SECONDS)
     host.run(REBOOT)
 
 

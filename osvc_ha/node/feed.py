@@ -119,6 +119,11 @@ class NodeFeed:
             raise ObserveError(JUST_STARTED)
         return _unpack(reading), reading.status
 
+    def read_even_unsettled(self, anew: bool) -> Tuple[Cluster, Mapping[str, Any]]:
+        """Return a reading and the agent's document. anew: the reading begins after this call."""
+        reading = self._read_since(time.monotonic()) if anew else self._read_recent()
+        return _unpack(reading), reading.status
+
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return the keywords of a service's section for this node."""
         return self._source.evaluated(path, section)

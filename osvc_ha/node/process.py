@@ -22,6 +22,7 @@ from osvc_ha.agents.jobs.process import DIRECTORY, PID_FILE
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.guard.tasks import list_guard_work
 from osvc_ha.node.server import Call, Server, Task, listen
 from osvc_ha.node.shared_work import list_shared_work
 from osvc_ha.node.signals import Signals
@@ -50,6 +51,7 @@ class NodeProcess:
     def __init__(self, snapshot: Optional[Path], run_job: RunJob, plan_task: PlanTask, list_work: ListWork) -> None:
         self._host = Host()
         self._feed = NodeFeed(snapshot, self._host)
+        self._follows_agent = snapshot is None
         self._workers = Workers(run_job, self._feed, self._host)
         self._plan_driver_task = plan_task
         self._list_work = list_work
@@ -80,6 +82,9 @@ class NodeProcess:
             os._exit(0)
 
     def _begin_work(self) -> None:
+        # The guard comes first: a node process that has been restarted may be late already.
+        for task, work in list_guard_work(self._feed, self._host).items() if self._follows_agent else ():
+            self._workers.add_work(task, work)
         self._workers.sync_jobs()
         for task, work in list_shared_work(self._feed.wake_all).items():
             self._workers.add_work(task, work)

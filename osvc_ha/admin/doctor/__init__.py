@@ -56,7 +56,6 @@ LAST: Tuple[Check, ...] = (
     Check("podman", services.check_podman),
     Check("strangers", services.check_strangers),
     Check("node ports", services.check_node_ports),
-    Check("second start", services.check_fencing),
     Check("secrets", machine.check_secret_files),
     Check("env values", services.check_env_values),
     Check("kernel", machine.check_kernel),

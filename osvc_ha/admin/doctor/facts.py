@@ -206,7 +206,6 @@ class Facts:
     own: the findings of the systems' own doctor.py.
     open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
-    unfenced: the applications that would run twice without the daemon, and have no label about that.
     unasked: the services whose servers were not asked without a login.
     rowless: the usual names of the programs that have no check of their own.
     postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
@@ -248,7 +247,6 @@ class Facts:
     runs: Optional[Tuple[Run, ...]] = ()
     certificates: Tuple[Certificate, ...] = ()
     node_ports: NodePorts = field(default_factory=NodePorts)
-    unfenced: Tuple[str, ...] = ()
     unasked: Tuple[str, ...] = ()
 
 

@@ -32,7 +32,6 @@ from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, daemon_pid
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.agents.sources.cluster import Source
-from osvc_ha.cluster.fencing import lacks_fencing
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.timers import parse_seconds
@@ -149,7 +148,6 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tu
         open_ports=find_open_servers(cluster, used.services, host),
         unasked=list_unasked(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
-        unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
         backups=tuple(judge_backups(cluster, used.services, host)),
         certificates=tuple(gather_certificates(cluster, used.services, host)),
         unused=find_unused_values(cluster),

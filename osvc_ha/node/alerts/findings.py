@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Dict, NamedTuple, Optional, Set, Tuple
 
-from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent
+from osvc_ha.cluster.freezes import Report, Reports
 from osvc_ha.cluster.reasons import DOWN, of_instances, state_of, waits_for_import
 from osvc_ha.cluster.types import Cluster, Instance, Object
 
@@ -117,7 +117,7 @@ class Observer:
         """Note which nodes have announced their end. The agents drop the report of a silent node, so its last word is kept."""
         for name, node in cluster.nodes.items():
             state = reports.get(name, Report()).state
-            is_drained = node.frozen and NODE not in by_the_agent(cluster, reports, name) and not _list_placed(cluster, name)
+            is_drained = node.frozen and not node.held and not _list_placed(cluster, name)
             if state in ANNOUNCING or (node.alive and is_drained):
                 self._announced.add(name)
             elif state and node.alive:

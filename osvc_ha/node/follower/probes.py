@@ -8,8 +8,8 @@ import select
 import socket
 import threading
 import time
-from collections.abc import Callable, Mapping
-from typing import Dict, List, Optional, Tuple
+from collections.abc import Callable, Collection, Mapping
+from typing import Dict, FrozenSet, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
 from osvc_ha.cluster.links import Link
@@ -43,8 +43,29 @@ def list_places(cluster: Cluster) -> Places:
     return found
 
 
-def probe(places: Places, count: int) -> Dict[str, List[float]]:
+class Answers:
+    """Holds how the nodes have answered the probes. Any thread may read it.
+
+    answered_at: when each node's kernel was last asked with success (time.monotonic). deaf: those whose daemon took none of the last.
+    """
+
+    def __init__(self) -> None:
+        self.answered_at: Mapping[str, float] = {}
+        self.deaf: FrozenSet[str] = frozenset()
+
+    def note_round(self, began: float, answered: Collection[str], listening: Collection[str]) -> None:
+        """Take the result of one round. A node that has never answered may be behind a firewall, so nothing is known of it."""
+        self.answered_at = {**self.answered_at, **dict.fromkeys(answered, began)}
+        self.deaf = frozenset(self.answered_at.keys() - set(listening))
+
+
+# Of this process's Surveyor.
+ANSWERS = Answers()
+
+
+def probe(places: Places, count: int, answers: Optional[Answers] = None) -> Dict[str, List[float]]:
     """Map each node to the round trips, in seconds, of those of ``count`` requests that were answered."""
+    listening = set()
     found: Dict[str, List[float]] = {node: [] for node in places}
     waiting: Dict[int, Tuple[str, socket.socket, float]] = {}
     watch = select.poll()
@@ -63,22 +84,26 @@ def probe(places: Places, count: int) -> Dict[str, List[float]]:
                 watch.unregister(number)
                 node, sent, at = waiting.pop(number)
                 with sent:
-                    trip = _read_round_trip(sent, max(0.0, unanswered - at))
+                    code = sent.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                    trip = _read_round_trip(sent, code, max(0.0, unanswered - at))
+                if code == 0:
+                    listening.add(node)
                 if trip is not None:
                     found[node].append(trip)
             unanswered = now
+    if answers:
+        answers.note_round(began, [node for node, trips in found.items() if trips], listening)
     for node, trips in found.items():
         for seconds in trips:
             distance.note(places[node][0], seconds)
     return found
 
 
-def _read_round_trip(sent: socket.socket, at_least: float) -> Optional[float]:
+def _read_round_trip(sent: socket.socket, code: int, at_least: float) -> Optional[float]:
     """Return the seconds of a request's round trip; None if it has failed.
 
     The kernel does not time a refusal. at_least: for how long the request was seen unanswered, which a busy machine cannot inflate.
     """
-    code = sent.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
     if code == 0:
         return distance.of_connection(sent)
     return at_least if code == errno.ECONNREFUSED else None
@@ -115,7 +140,7 @@ class Surveyor:
         count = distance.SAMPLES
         while True:
             places = self._places
-            probe(places, count)
+            probe(places, count, ANSWERS)
             if distance.surveyed(address for address, _ in places.values()):
                 self._wake()
             if self._ended.wait(EVERY):

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import GIVEN_FILES, STARTED_FILE, locate_application, name_network
+from osvc_ha.cluster.conventions import FENCED_FILE, GIVEN_FILES, STARTED_FILE, locate_application, name_network
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
@@ -28,8 +28,7 @@ HEALTH = "health"
 LOG = "log"
 # What the last start has had the firewall close.
 CLOSED = "closed.json"
-# The node process has ended the containers, because the agent's daemon was silent.
-FENCED = "stopped-without-agent"
+FENCED = FENCED_FILE
 BYTE = r"(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 
 

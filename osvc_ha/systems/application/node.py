@@ -6,7 +6,6 @@ from osvc_ha.agents.jobs import files as jobs
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.machine.threads import Thread
 from osvc_ha.systems.application import SYSTEM
-from osvc_ha.systems.application.client.fence import Fence
 from osvc_ha.systems.application.client.review import Review
 from osvc_ha.systems.application.client.standby import Standbys
 from osvc_ha.systems.application.client.stops import forget_stops_of_last_boot
@@ -29,6 +28,5 @@ def run_job(job: jobs.Job, hosting: Hosting) -> None:
 # What it does for all applications of the node.
 TASKS = {
     "standbys": lambda hosting: Standbys(SYSTEM, hosting).run(),
-    "fence": lambda hosting: Fence(hosting).run(),
     "stops": forget_stops_of_last_boot,
 }

@@ -83,7 +83,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
         stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if is_begun else ()
         return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
     if FENCED in actual.files:
-        why = "the containers were ended while the agent's daemon was silent, and may run on another node; stop this instance first"
+        why = "the containers are paused, because this node has lost its majority or its agent; that ends by itself when they are back"
         return (Step("resolve", "containers", why),)
     return _prepare(actual, desired) or tuple(_start(actual, desired) if desired.verb is Verb.START else ())
 

@@ -7,7 +7,6 @@ import math
 from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.cluster.agent_words import list_words, spelled
-from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
 from osvc_ha.planner.measures import spoken
 from osvc_ha.plugins.findings import Change, Finding, advise, change_by_om, fail, ok, unknown, warn
@@ -73,17 +72,6 @@ def check_node_ports(facts: Facts) -> Finding:
         said.append(f"this node's firewall rules for {path} are missing or outdated")
         changes.append(Change(f"{PROGRAM} close-ports {path}"))
     return advise("; ".join(said), *changes) if said else ok("on this node, members and node ports are closed, or open on purpose")
-
-
-def check_fencing(facts: Facts) -> Finding:
-    """Check that no application would run twice when only its node's daemon ends."""
-    if facts.agent is None:
-        return unknown(facts.silence)
-    if not facts.unfenced:
-        return ok("each application that could run twice has the label " + STOP_WITHOUT_AGENT)
-    commands = (list_words(facts.agent.kind, "service_set", f"env.{STOP_WITHOUT_AGENT}=true", path=path) for path in facts.unfenced)
-    said = f"{', '.join(facts.unfenced)} would run twice if only the agent's daemon of its node died"
-    return advise(said, *(change_by_om(words, shared=True) for words in commands))
 
 
 def check_labels(facts: Facts) -> Finding:

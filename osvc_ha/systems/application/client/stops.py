@@ -65,8 +65,6 @@ class Stops:
 
     def has_news(self) -> bool:
         """Has a stopped container been started? Docker is not asked for this unless it has had an event."""
-        if self._is_fenced():
-            self._remove_stopped_containers()
         answers = (self._feed.engine.find_container(DOCKER, name) for name in self._stopped.values())
         return any(found and self._is_alive(found) for found in answers)
 
@@ -139,13 +137,6 @@ class Stops:
 
     def _is_fenced(self) -> bool:
         return self._host.read(self._config.file(FENCED)) is not None
-
-    def _remove_stopped_containers(self) -> None:
-        """Another node is about to start the service, so `docker start` must find nothing here."""
-        for name in self._stopped.values():
-            if self._feed.engine.find_container(DOCKER, name):
-                with suppress(HaError):
-                    remove_stopped_container(DOCKER, name, self._host)
 
     def _await_notice(self, name: str) -> Optional[ContainerDetails]:
         """Return a container when the engine knows that its process has ended."""

@@ -85,6 +85,7 @@ class Container:
     paused: Optional[float] = None
     is_gone: bool = False
     run: Optional[Tuple[str, str]] = None
+    was_fenced: bool = False
 
     def check(self, config: Config, host: Host, inspect: Inspect) -> str:
         """Return HEALTHY, STARTING, or why the container has failed."""
@@ -93,7 +94,8 @@ class Container:
         self.is_gone = not self._runs(host)
         if self.is_gone:
             return GONE
-        if self.own_health == "unhealthy":
+        self.was_fenced = self.was_fenced and self.own_health == "unhealthy" and host.monotonic() - self.since < config.start_period
+        if self.own_health == "unhealthy" and not self.was_fenced:
             return "fails its own health check"
         miss = self._probe(config, host) if self.probed else ""
         self.passed = self.passed or not miss
@@ -102,6 +104,13 @@ class Container:
         if self.misses >= FALL:
             return f"fails health={config.health}: {miss}"
         return HEALTHY if self.passed and self.own_health != STARTING else STARTING
+
+    def note_fence(self, host: Host) -> None:
+        """Count the time after a pause as a start. The engine's verdict is from the pause until its next check."""
+        self.since = host.monotonic()
+        self.passed = False
+        self.misses = 0
+        self.was_fenced = True
 
     def _runs(self, host: Host) -> bool:
         return self.pid is not None and host.alive(self.pid)
@@ -275,6 +284,9 @@ class Watcher:
         self._said = health
 
     def _attend(self, container: Container) -> str:
+        if self._config.file(FENCED).exists():
+            container.note_fence(self._host)
+            return STARTING
         verdict = container.check(self._config, self._host, self._inspect)
         why = f"{container.rid} {verdict}"
         try:

@@ -64,7 +64,8 @@ def _ingress(config: Config, cluster: Cluster, problems: List[str]) -> Tuple[Tup
         problems.append(f"ingress={config.ingress}: no such service in this cluster; the names that follow it stay as they are")
         return (), ()
     live = _serving(owner, cluster)
-    frozen = [node for node in live if cluster.nodes[node].frozen or owner.instances[node].frozen]
+    # A node that osvc_ha holds serves as before.
+    frozen = [node for node in live if (cluster.nodes[node].frozen and not cluster.nodes[node].held) or owner.instances[node].frozen]
     if live and len(frozen) == len(live):
         problems.append(f"every ingress node ({', '.join(live)}) is frozen; their addresses stay published, because there are no others")
         frozen = []

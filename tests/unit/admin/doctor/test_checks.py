@@ -148,7 +148,6 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("podman", {"lists": True, "agent": {"podman": ("prod/svc/c",)}}, FAIL, "as prod/svc/c does", "type=docker"),
     ("expiry", {"certificates": (Certificate("shop", -2, -1, "1969-12-31", b"", b"", "/a.pem"),)}, FAIL, "expired on", "osvc-ha doctor"),
     ("node ports", {"node_ports": NodePorts(mistakes={"prod/svc/c": "has http"})}, FAIL, "has http", "om prod/svc/c config edit"),
-    ("second start", {"unfenced": ("prod/svc/c",)}, WARN, "prod/svc/c would run twice", "env.osvc.stop_without_agent=true"),
     ("node ports", {"node_ports": NodePorts(error="needs iptables")}, FAIL, "needs iptables", "osvc-ha doctor"),
     ("strangers", {"open_ports": ("redis-server of prod/svc/c answers everybody",)}, WARN, "answers everybody", "osvc-ha doctor"),
     (
