@@ -238,7 +238,9 @@ def begin_fault(world, fault):
 def end_fault(world, fault):
     """A daemon starts behind a hold."""
     machines = tuple(
-        one._replace(daemon="rejoin", is_announced=False, is_held=True) if fault in {(kind, one.name) for kind in ("kill", "stop", "power")} else one
+        one._replace(daemon="rejoin", is_announced=False, is_held=True)
+        if fault in {(kind, one.name) for kind in ("kill", "stop", "power")}
+        else one
         for one in world.machines
     )
     return World(machines, world.faults - {fault})
@@ -317,7 +319,7 @@ def trace_moves(came_from, state):
 
 
 def wander(seed, steps):
-    """Begin and end faults at random, up to four at a time, and then let the cluster heal."""
+    """Begin and end faults at random, up to four at a time, and return the world some time after their end."""
     chance = random.Random(seed)
     world = make_calm_world(chance.choice(NAMES))
     moves = [[one.name for one in world.writers]]
@@ -327,6 +329,9 @@ def wander(seed, steps):
             what = chance.choices(["wait", "begin", "end"], [6, 1, 1.5])[0]
             moves.append(chance.choice([move for move in possible if move[0].startswith(what)] or possible[:1]))
             world = make_move(world, moves[-1])
-        check_healing(make_move(world, ("end all", None)), set())
+        world = make_move(world, ("end all", None))
+        for _ in range(HEALING_STEPS):
+            world = step(world)
     except Broken as error:
         raise Broken(f"{error}, after: {moves}") from None
+    return world

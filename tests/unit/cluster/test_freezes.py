@@ -1,33 +1,22 @@
-"""Which freeze is the agent's own, when it may be undone, and what `osvc-ha status` says of instances that are not up."""
+"""Which freezes reach a node that was away, and what `osvc-ha status` says of instances that are not up."""
 
 from dataclasses import replace
 
 import pytest
 
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.cluster.freezes import (
-    LABEL,
-    NODE,
-    Flag,
-    Report,
-    by_the_agent,
-    find_peer_ahead,
-    find_safe_wait,
-    hindrance,
-    is_ordered,
-    is_outvoted,
-    label_of,
-)
+from osvc_ha.cluster.freezes import NODE, REJOIN_LABEL, Flag, Report, find_peer_ahead, has_missed_freeze, has_run_since, list_missed_freezes
 from osvc_ha.cluster.reasons import of_instances, of_nodes, state_of
-from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.cluster.types import HELD_AT, Cluster, Instance, Node, Object
 
 NODES = ("n1", "n2", "n3")
 PATH = "prod/svc/db"
 JOINED = 1000.0
+HOLD = Flag(HELD_AT)
 
 
-def cluster_of(alive=NODES, frozen=(), label="", instances=None, topology="flex", **more):
-    nodes = {name: Node(name, name in alive, name in frozen, {LABEL: label} if name == "n1" else {}) for name in NODES}
+def cluster_of(alive=NODES, frozen=(), held=(), instances=None, topology="flex", **more):
+    nodes = {name: Node(name, name in alive, name in (*frozen, *held), held=name in held) for name in NODES}
     told = {name: Instance(name, **{"avail": "up", **(instances or {}).get(name, {})}) for name in alive}
     service = Object(PATH, NODES, told, topology, "ha", {"DEFAULT": {"flex_min": "2", "flex_target": "{#nodes}"}})
     return Cluster("1", "lab", "n1", nodes, {PATH: service}, **{"agent": "3", "quorum_enabled": True, **more})
@@ -38,95 +27,58 @@ def reports_of(alive=NODES, **flags):
 
 
 @pytest.mark.parametrize(
-    ("flag", "label", "own"),
-    [
-        (Flag(JOINED - 0.003), "", True),
-        (Flag(JOINED + 0.2), "", True),
-        (Flag(JOINED - 3600), "", False),
-        (Flag(JOINED - 5), "", False),
-        (Flag(JOINED + 5), "", False),
-        (Flag(JOINED, ordered=JOINED - 0.1), "", False),
-        (Flag(400.0), "7.00_400.00", True),
-        (Flag(400.5), "400.00", False),
-        (Flag(400.0, ordered=JOINED + 60), "400.00", False),
-    ],
-    ids=["expired", "merged", "before the boot", "during the rejoin", "later", "drain", "earlier boot", "frozen anew", "drained since"],
-)
-def test_only_the_freeze_of_a_rejoin_is_the_agents(flag, label, own):
-    """A person's and a drain's stay."""
-    assert by_the_agent(cluster_of(label=label), reports_of(n1=flag), "n1") == ({NODE} if own else set())
-
-
-def test_the_label_keeps_a_freeze_over_a_reboot():
-    """After the reboot the rejoin has another end."""
-    before = reports_of(n1=Flag(JOINED + 0.004))
-    label = label_of(before["n1"], by_the_agent(cluster_of(), before, "n1"))
-    after = {"n1": before["n1"]._replace(since=JOINED + 900)}
-    assert by_the_agent(cluster_of(label=label), after, "n1") == {NODE} != by_the_agent(cluster_of(), after, "n1")
-
-
-def test_a_thaw_needs_quorum_and_a_majority_that_hears_nobody_else():
-    """A missing node that one of the majority still hears has no reason to crash itself."""
-    two = ("n1", "n2")
-    assert hindrance(cluster_of(two), reports_of(two)) == hindrance(cluster_of(), reports_of()) == ""
-    assert "cluster.quorum is off" in hindrance(cluster_of(quorum_enabled=False), reports_of())
-    assert hindrance(cluster_of(("n1",)), reports_of(("n1",))) == "only 1 of 3 nodes are up"
-    assert "n2 may hear other nodes than n1 and n2" in hindrance(cluster_of(two), {**reports_of(two), "n2": reports_of()["n2"]})
-    assert "arbitrators" in hindrance(cluster_of(two), {name: one._replace(votes=(0, 2)) for name, one in reports_of(two).items()})
-
-
-@pytest.mark.parametrize(
-    ("agent", "topology", "grace", "seconds"),
-    [
-        ("3", "failover", 60, 75),
-        ("3", "failover", 10, 25),
-        ("2.1", "failover", 10, 75),
-        ("2.1", "failover", 90, 105),
-        ("3", "flex", 60, 15),
-    ],
-)
-def test_a_thaw_waits_until_a_missing_node_has_ended_what_would_run_twice(agent, topology, grace, seconds):
-    """A database runs on all nodes anyway."""
-    assert find_safe_wait(cluster_of(("n1", "n2"), topology=topology, agent=agent), 15, grace) == seconds
-
-
-@pytest.mark.parametrize(
     ("local", "flags", "state", "more", "ahead"),
     [
-        ("n3", {"n2": Flag(JOINED)}, "idle", {}, "n2"),
+        ("n3", {"n2": HOLD}, "idle", {}, "n2"),
         ("n3", {}, "ready", {}, "n2"),
         ("n3", {}, "starting", {}, ""),
-        ("n2", {"n3": Flag(JOINED)}, "idle", {}, ""),
+        ("n2", {"n3": HOLD}, "idle", {}, ""),
         ("n3", {"n2": Flag(5.0)}, "idle", {}, ""),
-        ("n3", {"n2": Flag(JOINED)}, "ready", {"topology": "flex"}, ""),
-        ("n3", {"n2": Flag(JOINED)}, "idle", {"alive": NODES}, ""),
-        ("n3", {"n2": Flag(JOINED)}, "idle", {"agent": "3"}, ""),
+        ("n3", {"n2": HOLD}, "ready", {"topology": "flex"}, ""),
+        ("n3", {"n2": HOLD}, "idle", {"alive": NODES}, ""),
+        ("n3", {"n2": HOLD}, "idle", {"agent": "3"}, ""),
     ],
     ids=["frozen", "about to start", "starts", "the first", "frozen by a person", "on all nodes", "no node is missing", "agent 3"],
 )
 def test_a_majority_of_agent_2_thaws_one_node_after_the_other(local, flags, state, more, ahead):
     """Otherwise both nodes start a failover service."""
     given = {"alive": ("n2", "n3"), "topology": "failover", "agent": "2.1", **more}
-    cluster = replace(cluster_of(instances={"n2": {"avail": "down", "state": state}}, **given), local=local)
-    assert find_peer_ahead(cluster, reports_of(given["alive"], **flags)) == ahead
-
-
-def test_a_node_gives_up_its_services_only_where_the_others_could_thaw():
-    """One of two nodes goes on while the other reboots."""
-    alone, reports = cluster_of(("n1",)), reports_of(("n1",))
-    assert is_outvoted(alone, reports)
-    assert not is_outvoted(cluster_of(("n1", "n2")), reports)
-    assert not is_outvoted(replace(alone, quorum_enabled=False), reports)
-    assert not is_outvoted(replace(alone, nodes={name: alone.nodes[name] for name in ("n1", "n2")}), reports)
-    assert not is_outvoted(alone, {"n1": Report(votes=(2, 2))})
+    cluster = replace(cluster_of(instances={"n2": {"avail": "down", "state": state}, "n3": {"avail": "down"}}, **given), local=local)
+    assert find_peer_ahead(cluster, reports_of(given["alive"], **flags)) == (ahead or None)
 
 
 def test_a_freeze_of_the_whole_cluster_reaches_a_node_that_was_off():
-    """One frozen node among the others is no order to all."""
-    person, agent = Flag(5.0), Flag(JOINED)
-    assert is_ordered(cluster_of(), reports_of(n2=person, n3=person), NODE)
-    assert not is_ordered(cluster_of(), reports_of(n2=agent, n3=person), NODE)
-    assert not is_ordered(cluster_of(), reports_of(n3=person), NODE)
+    """One frozen node among the others is no order to all, and neither is a freeze that this node has known of."""
+    person = Flag(JOINED)
+    assert has_missed_freeze(cluster_of(), reports_of(n2=person, n3=person), NODE, JOINED - 1)
+    assert not has_missed_freeze(cluster_of(), reports_of(n2=person, n3=person), NODE, JOINED + 1)
+    assert not has_missed_freeze(cluster_of(), reports_of(n2=HOLD, n3=person), NODE, 0)
+    assert not has_missed_freeze(cluster_of(), reports_of(n3=person), NODE, 0)
+    assert not has_missed_freeze(cluster_of(("n1",)), reports_of(("n1",)), NODE, 0)
+
+
+def test_a_node_of_the_last_release_that_its_agent_has_frozen_gives_no_order():
+    """That node would wait for this one in turn."""
+    cluster = cluster_of(("n1", "n2"))
+    cluster = replace(cluster, nodes={**cluster.nodes, "n2": Node("n2", True, True, {REJOIN_LABEL: "1000.00"})})
+    assert not has_missed_freeze(cluster, reports_of(("n1", "n2"), n2=Flag(JOINED)), NODE, 0)
+
+
+@pytest.mark.parametrize(("frozen", "missed"), [(("n2", "n3"), (PATH,)), (("n2",), ()), (NODES, ())])
+def test_a_service_that_was_stopped_meanwhile_is_frozen_here_too(frozen, missed):
+    """The agents would copy the freeze of a single instance, such as that of a node that has just joined."""
+    reports = {name: Report(flags={PATH: Flag(JOINED)} if name in frozen else {}) for name in NODES}
+    assert list_missed_freezes(cluster_of(), reports, 0) == missed
+
+
+@pytest.mark.parametrize(
+    ("others", "since", "is_old"), [({}, JOINED - 1, True), ({}, JOINED + 1, False), ({"frozen": True}, JOINED - 1, False)]
+)
+def test_only_an_instance_of_a_running_service_is_freed_after_its_creation(others, since, is_old):
+    """A new service stays frozen until its deploy ends."""
+    cluster = cluster_of(instances={"n2": others, "n3": others})
+    reports = {name: Report(changes={PATH: since}) for name in NODES}
+    assert has_run_since(cluster.object(PATH), cluster, reports, JOINED) == is_old
 
 
 def test_both_agents_reports_are_read():
@@ -143,7 +95,7 @@ def test_both_agents_reports_are_read():
     monitor = {"state": "idle", "state_updated_at": time % "", "local_expect_updated_at": never}
     three = {"status": {"frozen_at": time % ".250000000", "gen": {"n1": 4}}, "monitor": monitor, "instance": {PATH: {"status": told}}}
     wanted = Report("idle", 10.0, frozenset({"n1"}), {NODE: Flag(10.25), PATH: Flag(10.5)}, (0, 0), {PATH: (("warn", "late: 3 s"),)})
-    wanted = wanted._replace(down={PATH: ("app#1",)}, warnings={PATH: {"app#1": ("late: 3 s",)}})
+    wanted = wanted._replace(down={PATH: ("app#1",)}, warnings={PATH: {"app#1": ("late: 3 s",)}}, changes={PATH: 0.0})
     of_two, of_three = {"monitor": {"nodes": {"n1": two}}}, {"cluster": {"node": {"n1": three}}}
     assert reports_in("2.1", of_two, "n1") == reports_in("3", of_three, "n2") == {"n1": wanted}
     assert reports_in("2.1", of_two, "n2")["n1"].sees is None, "agent 2.1 keeps only a part of a peer's generations"
@@ -191,16 +143,12 @@ def test_each_instance_that_is_not_up_has_its_reason_and_the_next_command():
 
 
 def test_a_frozen_node_says_who_froze_it():
-    """And what the agent's own freeze waits for."""
-    cluster = replace(cluster_of(frozen=("n1", "n2")), quorum_enabled=False)
-    own, other = of_nodes(cluster, reports_of(n1=Flag(JOINED), n2=Flag(5.0)))
-    assert own.why.startswith("frozen by its agent at the start; cluster.quorum is off")
+    """And what a hold waits for."""
+    cluster = cluster_of(("n1", "n2"), frozen=("n2",), held=("n1",), quorum_enabled=False)
+    own, other = of_nodes(cluster, reports_of(("n1", "n2")))
+    assert own.why == "starts nothing: cluster.quorum is off, so n3 may still run services"
     assert other.why.startswith("frozen by a person") and other.command == "om node unfreeze  # on n2"
-
-
-def test_a_node_that_thaws_second_names_the_first():
-    """Any node can tell that."""
-    cluster = cluster_of(("n1", "n2"), frozen=("n1", "n2"), topology="failover", agent="2.1")
-    first, second = of_nodes(cluster, reports_of(("n1", "n2"), n1=Flag(JOINED), n2=Flag(JOINED)))
-    assert first.why.endswith("the hook undoes that")
-    assert second.why.endswith("the hook undoes that after n1 has started its services")
+    (alone,) = of_nodes(cluster_of(("n1",), held=("n1",)), reports_of(("n1",)))
+    assert "only 1 of 3 nodes are up" in alone.why and "osvc-ha recover" in alone.command
+    (doubtful,) = of_nodes(cluster_of(held=("n1",)), {**reports_of(), "n1": reports_of(("n1", "n2"))["n1"]})
+    assert "do not all hear each other" in doubtful.why

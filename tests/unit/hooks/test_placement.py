@@ -152,10 +152,10 @@ def test_a_mistake_in_the_hook_section_is_said(node, words: list[str]) -> None:
 def test_the_rejoin_hook_runs_the_thaw_although_a_watcher_hears(node, ear) -> None:
     """No follower does this."""
     assert node.run("rejoin", stdin=None, input='{"kind": "event"}').returncode == 0
-    node.await_record(["thaw --within 86400"])
+    node.await_record(["thaw --hook"])
 
 
-def test_the_rejoin_hook_tells_the_thaw_of_a_lost_peer(node) -> None:
-    """Only then may a node without a majority stop its services."""
-    assert node.run("rejoin", stdin=None, input='{"kind": "event", "data": {"peer": "n2", "id": "forget_peer"}}').returncode == 0
-    node.await_record(["thaw --within 86400 --peer-lost"])
+def test_the_rejoin_hook_tells_the_thaw_of_a_lost_majority(node) -> None:
+    """Only then does it stand in for the node process."""
+    assert node.run("rejoin", env={"EVENT": '{"kind":"NodeSplitAction","id":9}'}).returncode == 0
+    node.await_record(["thaw --hook --outvoted"])

@@ -55,4 +55,4 @@ def test_no_module_of_the_daemons_is_imported(node, ear, tmp_path: Path, name: s
 def test_rejoin_runs_the_thaw_without_a_follower(node) -> None:
     """None runs after a blackout."""
     assert node.run("rejoin", "--seconds", 30).returncode == 0
-    node.await_record(["thaw --within 30"])
+    node.await_record(["thaw --hook"])

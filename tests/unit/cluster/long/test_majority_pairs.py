@@ -1,0 +1,16 @@
+"""The model of the guard under every pair of faults, and under long random series."""
+
+import pytest
+
+from tests.support.clusters import model
+
+
+@pytest.mark.parametrize("owner", model.NAMES)
+def test_any_two_faults_in_every_order(owner):
+    """Each begins and ends in every second."""
+    assert model.explore([owner], 2) > 10_000
+
+
+def test_long_series_of_faults():
+    """Up to four at a time."""
+    assert all(model.wander(seed, 100).is_healed for seed in range(1000))
