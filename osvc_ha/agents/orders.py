@@ -46,6 +46,8 @@ def refuse_unready(cluster: Cluster) -> None:
     """Raise UnsafePlan unless every node takes orders."""
     for name in sorted(cluster.nodes):
         node = cluster.node(name)
+        if node.alive and node.held:
+            raise UnsafePlan(f"the guard holds {node.name}, so nothing was changed; that ends by itself, see `osvc-ha status`")
         if not node.alive or node.frozen:
             state = "frozen" if node.alive else "down"
             raise UnsafePlan(f"{node.name} is {state}, so nothing was changed; `osvc-ha status` has the remedy")

@@ -18,6 +18,7 @@ from osvc_ha.admin.doctor.checks.cluster import check_takeover
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.admin.doctor.gather import gather
 from osvc_ha.admin.doctor.planned import examine_planned, template_of
+from osvc_ha.admin.install.settings import LEAST_VOTES, spell_quorum
 from osvc_ha.admin.operations import filling, folders
 from osvc_ha.admin.operations.creation import PATH, ingress_of
 from osvc_ha.admin.operations.filling import Filling
@@ -28,6 +29,7 @@ from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
+from osvc_ha.cluster.projects import list_projects
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
@@ -103,6 +105,7 @@ def compose(
     cluster = _cluster(host, needed=deploy)
     result = convert_project(choices, folder, cluster, host)
     if cluster and deploy:
+        refuse_without_quorum(result.choices.namespace, cluster)
         refuse_deploy(result, cluster)
     edited = edits.describe_edits(result, output.read_time(folder))
     difference = output.write(result, result.choices if cluster else result.choices._replace(home=choices.home), folder, dry_run, host)
@@ -254,6 +257,14 @@ def _refuse(obstacles: List[str]) -> None:
         raise error
 
 
+def refuse_without_quorum(project: str, cluster: Cluster) -> None:
+    """Raise UnsafePlan if a new project would come into a cluster in which a split runs it twice."""
+    if cluster.quorum_enabled or len(cluster.nodes) == 1 or project in list_projects(cluster):
+        return
+    first = "add a third node or an arbitrator (docs/doctor.md), and " if len(cluster.nodes) < LEAST_VOTES else ""
+    raise UnsafePlan(f"cluster.quorum is off, so both sides of a split would run {project}; {first}run: {spell_quorum(cluster.agent)}")
+
+
 def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
     with suppress(*([] if needed else [HaError])):
         return options.Source(None, "", host).read_joined()
@@ -351,7 +362,9 @@ def _foresee_timers(host: Host) -> List[str]:
         return [f"! the agents' timers were not checked: {error}"]
     if not finding.changes:
         return _explain_kept_timers(finding)
-    changes = f"the timers would be changed on all nodes, by `{finding.fix}`. A node that is cut off stops itself after that time-out"
+    changes = (
+        f"the timers would be changed on all nodes, by `{finding.fix}`. A node that is cut off gives up its services after that time-out"
+    )
     return [f"{finding.found}; {changes}. --keep-timers leaves them"]
 
 

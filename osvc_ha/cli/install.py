@@ -11,7 +11,7 @@ import click
 
 from osvc_ha import __version__
 from osvc_ha.admin import install
-from osvc_ha.admin.install import firewall, migrating, node_process
+from osvc_ha.admin.install import firewall, guarding, migrating, node_process
 from osvc_ha.admin.install.plan import summarise_steps
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
@@ -44,10 +44,7 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     node = install.find_node(Host())
     # First of all, so that a node of a newer release is refused unchanged.
     due = [] if gone else migrating.list_due(migrating.list_migrations(), node.host)
-    answer = install.look(node, gone) if check else install.carry_out(node, gone, lambda _: None)
-    of_process = tuple(node_process.plan_steps(gone, node.host)) if node.agent else ()
-    for step in () if check else of_process:
-        node_process.take_step(step, node.host)
+    answer = _uninstall(node, check) if gone else _install(node, check)
     of_firewall = tuple(firewall.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_firewall:
         firewall.take_step(step, node.host)
@@ -55,12 +52,35 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     migrated = migrating.run_migrations(due, bool(node.agent), check, node.host)
     if gone and not check:
         migrating.forget_migrations(node.host)
-    answer = replace(answer, steps=(*answer.steps, *of_process, *of_firewall, *migrated.steps), notes=(*answer.notes, *migrated.waiting))
+    answer = replace(answer, steps=(*answer.steps, *of_firewall, *migrated.steps), notes=(*answer.notes, *migrated.waiting))
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
     steps = [step.line for step in answer.steps] if check else summarise_steps(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))
     shape.show(form, _document(node, answer), [f"{local_name()}: {line}" for line in lines])
     ctx.exit(code)
+
+
+def _change_links(node: install.Node, gone: bool, check: bool) -> install.Answer:
+    return install.look(node, gone) if check else install.carry_out(node, gone, lambda _: None)
+
+
+def _install(node: install.Node, check: bool) -> install.Answer:
+    answer = _change_links(node, False, check)
+    if node.om is None:
+        return answer
+    guarded = guarding.add_guard(node.om, answer.silent, check, node.host)
+    return replace(answer, steps=(*answer.steps, *guarded.steps), notes=(*answer.notes, *guarded.notes))
+
+
+def _uninstall(node: install.Node, check: bool) -> install.Answer:
+    if node.om is None:
+        return _change_links(node, True, check)
+    before = guarding.prepare_removal(node.om, check, node.host)
+    # While the links exist, because they tell whether the process has a guard.
+    of_process = tuple(node_process.plan_steps(True, node.host))
+    answer = _change_links(node, True, check)
+    after = guarding.end_guard(of_process, node.om, check, node.host)
+    return replace(answer, steps=(*before, *answer.steps, *after.steps), notes=(*answer.notes, *after.notes))
 
 
 def _document(node: install.Node, answer: install.Answer) -> dict[str, Any]:

@@ -59,6 +59,7 @@ def restore(
     stored = find_settings(project, orders.host)
     if name != make_allowed_name(name) or (name != project and name in list_projects(cluster)):
         raise UnsafePlan(f"--as {name}: is taken, or is no name of lower-case letters, digits and -; choose another")
+    importing.refuse_without_quorum(name, cluster)
     if not (stored or way["password_file"]):
         raise ConfigError(f"this cluster knows no backup of {project}; add --repository URL and --password-file FILE")
     settings = choose_nodes(change_settings(stored or Settings(""), host=orders.host, **way), "", cluster)

@@ -119,6 +119,8 @@ class Target:
                 or instance.avail not in (("up",) if everywhere else ("up", "down", "stdby up"))
             ):
                 yield f"the instance on {node} is {f'{instance.avail}, {instance.state}' if instance else 'missing'}"
+            elif cluster.node(node).held:
+                yield f"the guard still holds {node}, so OpenSVC would restart nothing"
             elif instance.frozen or cluster.node(node).frozen:
                 yield f"the instance on {node} is frozen, so OpenSVC would restart nothing"
             elif service.topology != "flex" and instance.overall == "warn":

@@ -78,7 +78,7 @@ def doctored(lab: Lab) -> Iterator[Lab]:
 
 
 def test_quorum_off_and_then_on(doctored: Lab) -> None:
-    """Off is a failure with the command that mends it; that command does, and then ready_period comes to matter."""
+    """Off is a failure with the command that mends it; that command does, and an install makes what a split needs."""
     lab = doctored
     table = examine(lab)
     assert table["quorum"]["verdict"] == "fail"
@@ -86,8 +86,11 @@ def test_quorum_off_and_then_on(doctored: Lab) -> None:
     done = lab.machines.run("n1", table["quorum"]["fix"].split())
     assert done.code == 0, done.words
     lab.wait("quorum on", lambda: verdict(lab, "quorum") == "ok")
-    # 2 s, which is what agent 2.1 takes to crash itself.
-    assert examine(lab)["ready period"]["verdict"] == ("fail" if lab.agent.version == "2.1" else "warn")
+    assert verdict(lab, "guard") == "fail"
+    for name in lab.names:
+        assert lab.osvc_ha(name, "install", seconds=BUSY).code == 0
+    for check in ("guard", "ready period", "split action"):
+        awaited(lab, check, "ok")
 
 
 def test_a_node_without_osvc_ha_is_named(doctored: Lab) -> None:

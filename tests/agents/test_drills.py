@@ -73,7 +73,10 @@ def test_a_page_and_a_volume_are_drilled_and_their_service_returns(serving):
     serving.make(WEB, "/tmp/web.conf", width=2)
     url = f"http://{serving.machines.addresses['n3']}:8080/hostname"
     serving.wait("the page", lambda: serving.placed(WEB) and "n1" in serving.shell("n3", f"busybox wget -qO- {url}; true"))
+    serving.order("n3", "quorum", value="false")
+    serving.wait("no quorum", lambda: not serving.cluster("n3").quorum_enabled)
     assert "a second time" in str(drill(serving, "n3", f"{WEB} --url {url} --fault partition"))
+    serving.order("n3", "quorum", value="true")
     assert "nothing is mounted there" in str(drill(serving, "n3", f"{WEB} --mount /run/disk"))
     page = drill(serving, "n3", f"{WEB} --url {url}")
     assert page.get("passed") and page["outage"]["reader"] > 0.2 and page["leaders"] == ["n1", "n1"], page

@@ -32,6 +32,8 @@ def test_a_daemon_killed_alone_leaves_its_servers_running(serving: HaLab) -> Non
 @pytest.mark.only_on("3")
 def test_a_cut_without_quorum_leaves_one_writable_side(serving: HaLab) -> None:
     """No agent stops anything, and yet the side without a majority takes no write; healed, the group is one again."""
+    serving.order("n1", "quorum", value="false")
+    serving.wait("no quorum", lambda: not any(serving.cluster(name).quorum_enabled for name in serving.names))
     alone = serving.master()
     left = serving.others(alone)
     known = _known(serving, alone)
@@ -53,23 +55,21 @@ def test_a_cut_without_quorum_leaves_one_writable_side(serving: HaLab) -> None:
 
 
 @pytest.mark.only_on("3")
-def test_a_cut_with_quorum_ends_the_side_without_it(serving: HaLab) -> None:
-    """The agent there crashes its node; it comes back as a member like after any power cut."""
-    serving.order("n1", "quorum", value="true")
+def test_a_cut_with_quorum_holds_the_side_without_it(serving: HaLab) -> None:
+    """That node does not reboot, and needs no command afterwards."""
     serving.wait("quorum enforced", lambda: all(serving.cluster(name).quorum_enabled for name in serving.names))
     alone = serving.master()
     left = serving.others(alone)
     with Writers(serving.machines, *left) as writers:
         serving.machines.cut(alone)
         serving.missed(alone)
-        serving.wait(f"{alone} has ended itself", lambda: not serving.machines.running(alone))
+        serving.wait(f"{alone} is held", lambda: serving.cluster(alone).node(alone).frozen)
         agree(serving, *left)
         serving.machines.heal(alone)
-        serving.boot(alone)
+        serving.wait(f"{alone} is free", lambda: not serving.cluster(alone).node(alone).frozen)
         agree(serving, seconds=90)
         writers.flowing(time.time())
     unhurt(writers)
-    serving.order("n1", "quorum", value="false")
 
 
 def _known(lab: HaLab, name: str) -> set[str]:

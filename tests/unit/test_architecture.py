@@ -33,6 +33,7 @@ PURE = sorted(
     + [
         PACKAGE / "admin/install" / "state.py",
         PACKAGE / "admin/install" / "plan.py",
+        PACKAGE / "admin/install" / "settings.py",
         PACKAGE / "admin/doctor" / "facts.py",
         PACKAGE / "admin/doctor" / "parsing.py",
     ]

@@ -18,7 +18,7 @@ from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster
 
-from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_relay_heartbeat, spell_supply
+from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_supply
 from .memory import find_shortages
 from .profiles import Names
 
@@ -360,15 +360,10 @@ def _find_cluster_risks(forecast: Forecast) -> Iterator[Finding]:
         )
     if any(map(forecast.may_run_twice, cluster.objects.values())):
         yield Finding(
-            RISK,
-            (),
-            (LINK,),
-            "a node that misses another one may start its failover services a second time",
-            spell_relay_heartbeat(cluster),
+            RISK, (), (LINK,), "a node that misses another one may start its failover services a second time", forecast.spell_guard()
         )
     if not cluster.quorum_enabled and len(cluster.nodes) > 2:
-        remedy = spelled(cluster.agent, "cluster_set", "cluster.quorum=true")
-        yield Finding(RISK, (), (), "a node that is cut off keeps its services running", remedy)
+        yield Finding(RISK, (), (), "a node that is cut off keeps its services running", forecast.spell_guard())
     systems = {system for profile in known.profiles.values() for system in profile.systems}
     is_slow = known.takeover > SLOW_TAKEOVER.get(cluster.agent, SLOW_TAKEOVER["3"])
     if is_slow and not known.arbitrators and "application" in systems:

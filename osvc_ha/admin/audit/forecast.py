@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Dict, NamedTuple, Optional, Tuple
 
+from osvc_ha.admin.install.settings import LEAST_VOTES, is_guarded, spell_quorum
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import PROJECT
@@ -173,7 +174,9 @@ class Forecast:
         left = len(self._alive) - 1 + self.known.arbitrators
         votes = len(self.cluster.nodes) + self.known.arbitrators
         if self.cluster.quorum_enabled and lost in self._alive and 2 * left <= votes:
-            return _make_stop(f"only {left} of the cluster's {votes} votes are left, so the other nodes stop themselves", "osvc-ha doctor")
+            return _make_stop(
+                f"only {left} of the cluster's {votes} votes are left, so the other nodes give up their services", "osvc-ha doctor"
+            )
         return None
 
     def _predict_instances(self, service: Object, lost: Optional[str]) -> Effect:
@@ -326,7 +329,7 @@ class Forecast:
         if not now.serves:
             return Effect(DOWN)
         split = self._predict_quorum_loss(self.cluster.local)
-        if split and len(self.cluster.nodes) == 2:
+        if split and len(self._alive) == 2:
             return split
         uses_ingress = path in self.listening or bool(self.list_stores(path))
         for ingress in self.ingresses:
@@ -335,19 +338,20 @@ class Forecast:
                     "a node that does not reach the serving node refuses its clients", self.spell_set(ingress, "env.relay_port=1216")
                 )
         if self.may_run_twice(service) and any(map(self.is_local, self.known.profiles[path].folders)):
-            return Effect(
-                LOSES, now.nodes, 0, "a second copy may start, and write to its own node's folders", spell_relay_heartbeat(self.cluster)
-            )
+            return Effect(LOSES, now.nodes, 0, "a second copy may start, and write to its own node's folders", self.spell_guard())
         return now
 
     def may_run_twice(self, service: Object) -> bool:
-        """Would a node that misses the service's node start it again?"""
-        return service.topology != "flex" and service.orchestrate == "ha" and len(service.scope) > 1 and not self.known.relay
+        """Would a node that misses the service's node start it again? The guard prevents that while a third node hears both."""
+        is_prevented = is_guarded(self.cluster) and (len(self._alive) > 2 or not self.known.arbitrators)
+        can_move = service.topology != "flex" and service.orchestrate == "ha" and len(service.scope) > 1
+        return can_move and not is_prevented and not self.known.relay
 
-
-def spell_relay_heartbeat(cluster: Cluster) -> str:
-    """Return the command that adds a heartbeat through a fourth machine."""
-    return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
+    def spell_guard(self) -> str:
+        """Return what lets the guard prevent a second start."""
+        if len(self.cluster.nodes) < LEAST_VOTES:
+            return "add a third node: docs/start.md"
+        return "osvc-ha doctor" if self.cluster.quorum_enabled else spell_quorum(self.cluster.agent)
 
 
 def spell_supply(need: str, source: str, node: str, cluster: Cluster) -> str:

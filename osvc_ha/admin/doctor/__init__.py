@@ -27,6 +27,7 @@ FIRST: Tuple[Check, ...] = (
     Check("quorum", cluster.check_quorum),
     Check("ready period", cluster.check_ready_period),
     Check("split action", cluster.check_split_action),
+    Check("guard", cluster.check_guard),
     Check("stonith", cluster.check_stonith),
     Check("heartbeat", cluster.check_heartbeats),
     Check("links", cluster.check_links),

@@ -27,6 +27,7 @@ class NodeFacts:
     """A node that the local agent hears. label: its osvc_ha version. ready, grace, split: its own settings, if known.
 
     votes: arbitrator -> up or down, as the node last saw it, without those that it ignores; None if it does not report them.
+    held: its freeze is the guard's.
     """
 
     version: str = ""
@@ -37,6 +38,7 @@ class NodeFacts:
     clock: Optional[Bounds] = None
     votes: Optional[Mapping[str, str]] = None
     grace: Optional[float] = None
+    held: bool = False
 
 
 @dataclass(frozen=True)
@@ -207,6 +209,7 @@ class Facts:
     open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
     unasked: the services whose servers were not asked without a login.
+    unguarded: what this machine lacks for the guard, one sentence each.
     rowless: the usual names of the programs that have no check of their own.
     postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
     """
@@ -248,6 +251,8 @@ class Facts:
     certificates: Tuple[Certificate, ...] = ()
     node_ports: NodePorts = field(default_factory=NodePorts)
     unasked: Tuple[str, ...] = ()
+    unguarded: Tuple[str, ...] = ()
+    has_watchdog: bool = False
 
 
 @dataclass(frozen=True)

@@ -27,6 +27,8 @@ from osvc_ha.admin.doctor.node_ports import read_node_ports
 from osvc_ha.admin.doctor.runs import read_runs
 from osvc_ha.admin.doctor.unused import find_unused_values
 from osvc_ha.admin.doctor.used import Settings, Used, read_used_keywords
+from osvc_ha.admin.install.guarding import list_missing_parts
+from osvc_ha.admin.install.kernel import WATCHDOG
 from osvc_ha.agents.config_files import dated_after
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, daemon_pid
@@ -145,6 +147,8 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tu
         agent=parsing.add_clocks(agent, _read_clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
+        unguarded=tuple(f"{step.on}: {step.why}" for step in list_missing_parts(om.version, host)),
+        has_watchdog=WATCHDOG.exists(),
         open_ports=find_open_servers(cluster, used.services, host),
         unasked=list_unasked(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),

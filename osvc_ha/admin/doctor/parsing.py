@@ -8,12 +8,13 @@ from dataclasses import replace
 from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Bounds, NodeFacts
+from osvc_ha.admin.install.settings import read_arbitrators
 from osvc_ha.admin.install.state import HOOK, LABEL, REJOIN
 from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.networks import find_network, has_table
 from osvc_ha.cluster.reading import actor_path, some
-from osvc_ha.cluster.timers import Heartbeat, parse_seconds, read_heartbeat
+from osvc_ha.cluster.timers import Heartbeat, read_heartbeat
 from osvc_ha.cluster.types import Cluster, Object, Sections
 
 RESOURCE = re.compile(r"osvc-ha (?:resource (\w+)|(watch))\b")
@@ -22,8 +23,6 @@ NANOSECOND = 1e-9
 HEARTBEAT_PORT = 10000
 # The driver groups of 2.1 with drivers of osvc_ha.
 GROUPS = ("app", "disk", "fs")
-# 2.1 asks its arbitrators one after the other, each with this time-out (nodedict.py, arbitrator.timeout).
-ARBITRATOR_SECONDS = 5.0
 
 
 def make_agent_facts(cluster: Cluster, config: Sections, found: Discovery, types: Collection[str]) -> AgentFacts:
@@ -31,9 +30,12 @@ def make_agent_facts(cluster: Cluster, config: Sections, found: Discovery, types
 
     config: the cluster's. found: the L4 listeners. types: those of our drivers for 2.1.
     """
-    nodes = {name: NodeFacts(label=node.labels.get(LABEL, ""), frozen=node.frozen) for name, node in cluster.nodes.items() if node.alive}
+    nodes = {
+        name: NodeFacts(label=node.labels.get(LABEL, ""), frozen=node.frozen, held=node.held)
+        for name, node in cluster.nodes.items()
+        if node.alive
+    }
     beats = {name: read_heartbeat(keys, cluster.local) for name, keys in config.items() if name.startswith("hb#")}
-    votes = {name.partition("#")[2]: keys for name, keys in config.items() if name.startswith("arbitrator#")}
     here = sorted(cluster.objects_here().items())
     native = {path: _find_native_resources(service.config, types) for path, service in here}
     majorities = {path: _find_better_flex_min(service) for path, service in here}
@@ -44,7 +46,7 @@ def make_agent_facts(cluster: Cluster, config: Sections, found: Discovery, types
         nodes=nodes,
         quorum=cluster.quorum_enabled,
         heartbeats=beats,
-        arbitrators={name: parse_seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in votes.items()},
+        arbitrators=read_arbitrators(config),
         stonith=tuple(sorted(name.partition("#")[2] for name in config if name.startswith("stonith#"))),
         fenced=tuple(path for path, service in here if service.config.get("DEFAULT", {}).get("stonith") == "true"),
         hook=config.get(HOOK, {}),

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Deque, NamedTuple, Tuple
 
 from osvc_ha.admin.drill.delay_line import open_device
+from osvc_ha.admin.install.settings import is_guarded
 from osvc_ha.admin.operations.switchover import switch
 from osvc_ha.agents.om import daemon_pid
 from osvc_ha.agents.om_calls import start_daemon
@@ -168,12 +169,18 @@ def refuse_harmful(target: Target, order: Order) -> None:
         if service.topology == "failover" and service.orchestrate == "ha" and len(service.scope) > 1:
             missed = set(service.placed()) & _list_taken_for_dead(order, cluster)
             if missed:
-                raise UnsafePlan(f"{path} runs on {min(missed)}, and OpenSVC would start it a second time; use --fault power instead")
+                remedy = "that needs cluster.quorum, and three nodes with one version of osvc_ha; or use --fault power"
+                raise UnsafePlan(f"{path} runs on {min(missed)}, and nothing keeps OpenSVC from starting it a second time; {remedy}")
 
 
 def _list_taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
-    """Return the nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
-    if order.kind == "partition" and not (cluster.quorum_enabled and len(set(order.peers)) == len(cluster.nodes) - 1):
+    """Return the nodes whose services go on while another node's daemon misses them, and would start them.
+
+    Arbitrators can leave both sides of a split their quorum, which only two nodes need.
+    """
+    if is_guarded(cluster) and (order.kind == "daemon" or len(cluster.nodes) > 2):
+        return set()
+    if order.kind == "partition":
         return {order.node, *order.peers}
     return {order.node} if order.kind == "daemon" else set()
 
@@ -239,12 +246,18 @@ FAULTS = {
     "kill": Fault("the servers on {node} get SIGKILL", partial(_signal_servers, signal.SIGKILL)),
     "pause": Fault("the servers on {node} get SIGSTOP, and SIGCONT afterwards", partial(_signal_servers, signal.SIGSTOP)),
     "haproxy": Fault("HAProxy on {node} gets SIGKILL", _kill_haproxy, of_node=True),
-    "daemon": Fault("OpenSVC's daemon on {node} gets SIGKILL, and is started again", _kill_daemon, 10.0, True),
+    "daemon": Fault(
+        "OpenSVC's daemon on {node} gets SIGKILL, and is started again; its failover services may move", _kill_daemon, 10.0, True
+    ),
     "slow": Fault(
         "{node} is 200 ms farther from {peers}, and 1 % of the packets is lost", partial(_disturb_network, slow_links), 10.0, True
     ),
     "partition": Fault(
-        "{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_disturb_network, cut_links), 10.0, True, True
+        "{node} is cut off from {peers}, and without a majority it gives up its failover services",
+        partial(_disturb_network, cut_links),
+        10.0,
+        True,
+        True,
     ),
     "power": Fault("{node} reboots at once, without writing anything to its disks", _cut_power, 0.0, True, True),
     "manual": Fault("you make the fault, such as a power cut of {node}", lambda *_: None),

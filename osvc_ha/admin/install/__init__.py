@@ -1,6 +1,7 @@
 """Installs osvc_ha's hooks, templates and drivers on a node: observe, plan, apply, observe again.
 
-places.py has the paths, plan.py decides (pure), client.py reads and writes. docs/install.md lists what is installed where.
+places.py has the paths, plan.py decides (pure), client.py reads and writes. guarding.py adds the guard.
+docs/install.md lists what is installed where.
 """
 
 from __future__ import annotations

@@ -1,9 +1,11 @@
-"""Brings the node process to the installed version."""
+"""Has the node process run, in the installed version."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
+from osvc_ha import PROGRAM
 from osvc_ha.agents import drained
 from osvc_ha.agents.jobs.calls import read_stamp
 from osvc_ha.agents.jobs.files import list_jobs
@@ -15,21 +17,26 @@ NAME = "the node process"
 
 
 def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
-    """Yield the steps. gone: for an uninstall, which leaves the process to the services that still run."""
-    # The job of a drain belongs to no running service, and its file stays after its end.
+    """Yield the steps. gone: for an uninstall, which leaves the process to the services that still run, without its guard."""
     stamp = read_running_stamp()
-    has_jobs = any(name != drained.JOB for name in list_jobs(host))
-    if gone:
-        if stamp is not None and not has_jobs:
-            yield Step("end", NAME, "osvc_ha is removed from this node")
+    if not gone:
+        if stamp is None:
+            yield Step("start", NAME, "it does not run, so no guard stops this node's services in a split")
+        elif stamp != read_stamp():
+            yield Step("restart", NAME, "it runs another version" if stamp else "it does not answer")
         return
-    if stamp != read_stamp() and (stamp is not None or has_jobs):
-        yield Step("restart", NAME, "it runs another version" if stamp else "it does not answer")
+    if stamp is None:
+        return
+    # The job of a drain belongs to no running service, and its file stays after its end.
+    if all(name == drained.JOB for name in list_jobs(host)):
+        yield Step("end", NAME, "osvc_ha is removed from this node")
+    elif os.path.lexists(PROGRAM):
+        yield Step("restart", NAME, "it goes on without the guard, for the services that still run")
 
 
 def take_step(step: Step, host: Host) -> None:
     """Do one step. ApplyError when it fails."""
-    if step.do == "restart":
+    if step.do != "start":
+        end_node_process(host, gently=read_running_stamp() != "")
+    if step.do != "end":
         ensure_node_process(host)
-    else:
-        end_node_process(host)

@@ -79,7 +79,7 @@ def list_notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
     """Return the information for the operator beside the steps."""
     agent = actual.agent
     if actual.silence:
-        return (f"the hook section and the node label are unchanged, because the agent does not answer: {actual.silence}",)
+        return (f"the agent's settings and the node label are unchanged, because it does not answer: {actual.silence}",)
     if agent is None:
         return ("this node has no OpenSVC agent, so there is no hook section and no node label; run this again after its installation",)
     if not wanted.gone or not agent.hook:
@@ -123,10 +123,11 @@ def _plan_agent_config(actual: Actual, wanted: Desired) -> Iterator[Step]:
     agent = actual.agent
     if agent is None:
         return
-    # Only for a new cluster. One that has had osvc_ha keeps its behaviour, and the doctor tells of this hook.
-    if wanted.events and not agent.hook and not agent.rejoin:
-        why = "missing in the cluster's config; with it a majority of the nodes comes back by itself after a blackout"
-        yield Step("hook-rejoin", f"[{REJOIN}]", why, rejoin_section(agent.version, Path(wanted.command).parent))
+    rejoin = rejoin_section(agent.version, Path(wanted.command).parent)
+    if wanted.events and any(agent.rejoin.get(key) != value for key, value in rejoin):
+        yield Step(
+            "hook-rejoin", f"[{REJOIN}]", "missing or outdated in the cluster's config; it acts when the node process is dead", rejoin
+        )
     if wanted.gone and agent.rejoin and agent.others == ():
         yield Step("unhook", f"[{REJOIN}]", "no other node has osvc_ha")
     if wanted.events:
@@ -155,7 +156,7 @@ def _plan_agent_config(actual: Actual, wanted: Desired) -> Iterator[Step]:
 DONE = {"link": "linked", "unlink": "removed"}
 TOLD: Dict[str, str] = {
     "hook": "wrote {on} in the cluster's config; with it the agents wake the followers",
-    "hook-rejoin": "wrote {on} in the cluster's config; with it a majority comes back by itself after a blackout",
+    "hook-rejoin": "wrote {on} in the cluster's config; it acts when the node process is dead",
     "unhook": "removed {on} from the cluster's config",
     "label": "set {on}={value}, which tells the other nodes the version here",
     "unlabel": "removed {on}",
@@ -166,6 +167,14 @@ TOLD: Dict[str, str] = {
     "end": "ended {on}",
     "enable": "enabled {on}, which closes the servers' ports at a boot",
     "disable": "removed {on}",
+    "set-node": "set {on}={value} in this node's config",
+    "set-cluster": "set {on}={value} in the cluster's config",
+    "sysctl": "set {on}={value}, so that this machine reboots after a panic",
+    "load": "loaded the module {on}, the kernel's watchdog",
+    "drop-in": "wrote {on}, which starts the guard before the agent",
+    "remove": "removed {on}",
+    "release": "unfroze {on}, which osvc_ha had frozen",
+    "start": "started {on}",
     "close": "closed {on} to all but the nodes",
 }
 

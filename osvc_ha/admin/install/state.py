@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha import PROGRAM
-from osvc_ha.cluster.freezes import PEER_LOST
 
 STABLE = Path(PROGRAM).parents[1]
 HOOK = "hook#osvc_ha"
@@ -23,13 +22,16 @@ EVENTS: Mapping[str, str] = {
     # The events in om3's list (daemon/hook/main.go) that change where services run.
     "3": "ForgetPeer InstanceMonitorAction NodeAlive NodeSplitAction NodeStale",
 }
-# The hook that undoes the agent's own freeze (docs/boot.md). Its events: the daemon starts, hears or loses a peer, or freezes its node.
+# The hook that acts where the guard does not (docs/boot.md). Its events: the daemon starts, hears or loses a peer, or freezes its node.
 REJOIN = "hook#osvc_ha_rejoin"
-REJOIN_EVENTS: Mapping[str, str] = {"2.1": f"{PEER_LOST} hb_beating monitor_started node_freeze", "3": "NodeAlive NodeFrozen"}
+REJOIN_EVENTS: Mapping[str, str] = {
+    "2.1": "forget_peer hb_beating monitor_started node_freeze",
+    "3": "NodeAlive NodeFrozen NodeSplitAction",
+}
 
 
 def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[str, str], ...]:
-    """Return the keywords of the hook that undoes the agent's own freeze."""
+    """Return the keywords of the hook that acts where the guard does not."""
     return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
 

@@ -61,6 +61,7 @@ def test_a_new_password_outlives_a_restart(cluster):
 def remove_application(cluster):
     """The later tests need the agents' default timers. The time-out comes first: with a long interval, a healthy peer would look dead."""
     cluster.order("n1", "purge", seconds=90.0, path=SHOP)
+    cluster.shell("n1", spelled("3", "cluster_set", "node.ready_period=7s"))
     for timer in ("timeout = 15s", "interval = 5s"):
         cluster.shell("n1", spelled("3", "cluster_set", f"hb#1.{timer.replace(' ', '')}"))
         for node in cluster.names:

@@ -52,7 +52,8 @@ def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
         assert durable_losses(writers) == []
         cluster.wait("no lag", lambda: not any(one["lag"] for one in cluster.status("n3")[1]["stores"]))
         cluster.cut_power("n2", "n4")
-        cluster.wait("n3 crashes, because it is alone", lambda: not cluster.machines.running("n3"))
+        cluster.missed("n2", "n4")
+        cluster.shut_down("n3")
         cluster.boot("n3")
         cluster.wait("n3 notes its freeze", lambda: cluster.has_noted_freeze("n3"))
         cluster.follow("runbooks", "A lost majority")

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from osvc_ha import __version__
+from osvc_ha.agents.om import sections_in
 from osvc_ha.machine.parallel import of_each
 from tests.support.clusters.agent_lab import OSVC_HA, Lab
 
@@ -15,6 +16,7 @@ pytestmark = pytest.mark.timeout(300)
 # On a machine that others use too.
 BUSY = 90.0
 STABLE = "/usr/share/osvc-ha"
+PANIC_FILE = "/etc/sysctl.d/60-osvc-ha-kernel.panic.conf"
 SITE = "/usr/share/opensvc/site_opensvc/drivers/resource/app"
 # Stands for a follower: says when a hook pokes it.
 LISTEN = """
@@ -45,6 +47,11 @@ def there(lab: Lab, name: str, path: str) -> bool:
     return lab.machines.run(name, ["sh", "-c", f'[ -e "{path}" ] || [ -L "{path}" ]']).code == 0
 
 
+def read_split_action(lab: Lab, name: str) -> str:
+    """That of the node's own config."""
+    return sections_in(lab.file(name, "/etc/opensvc/node.conf").read_text(), name)["node"]["split_action"]
+
+
 def has_hook(lab: Lab, name: str) -> bool:
     """Does the cluster's config on this node name our hook? The agents copy it to the others a moment later."""
     return "placement" in lab.machines.run(name, ["cat", "/etc/opensvc/cluster.conf"]).out
@@ -72,6 +79,9 @@ def test_an_install_is_done_once_for_all(lab: Lab) -> None:
         assert install(lab, name)["steps"] == []
         assert install(lab, name, "--dry-run")["steps"] == []
         assert lab.machines.run(name, [f"{STABLE}/bin/osvc-ha", "--version"]).code == 0
+        assert lab.cluster(name).quorum_enabled
+        assert read_split_action(lab, name) == ("disabled" if lab.agent.version == "3" else "reboot")
+        assert lab.file(name, "/proc/sys/kernel/panic").read_text() == "5\n" and there(lab, name, PANIC_FILE)
     drivers = told[0]["drivers"]
     if lab.agent.version == "3":
         assert drivers == {} and not there(lab, "n1", SITE)
@@ -117,7 +127,9 @@ def test_uninstall_leaves_nothing(lab: Lab) -> None:
     assert has_hook(lab, "n3")
     install(lab, "n3", "--uninstall")
     for name in lab.names:
-        for path in (STABLE, "/usr/share/opensvc/osvc_ha", "/usr/share/opensvc/site_opensvc"):
+        for path in (STABLE, PANIC_FILE, "/usr/share/opensvc/osvc_ha", "/usr/share/opensvc/site_opensvc"):
             assert not there(lab, name, path), f"{name}: {path}"
         lab.wait(f"no hook section on {name}", lambda name=name: not has_hook(lab, name))
         assert install(lab, name, "--uninstall", "--dry-run")["steps"] == []
+        assert read_split_action(lab, name) == "reboot"
+    lab.order("n1", "quorum", value="false")

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Tuple
 
+from osvc_ha import PROGRAM
 from osvc_ha.agents.om_calls import is_queued, reason_of
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
@@ -54,9 +55,14 @@ timeout = 6s
 interval = 1s
 """
 # The agents crash a node that has lost its quorum by /proc/sysrq-trigger, which not every kernel has. node_init.py
-# takes a file of ours for the same; both agents wait two seconds, too.
+# takes a file of ours for the same; both agents wait two seconds, too. Agent 3 sends its event also when it then does nothing.
 CRASH_FILE = "/etc/crash-node"
-CRASH = "sleep 2\necho c > /run/sysrq-trigger\n"
+CRASH = """case $EVENT in *'"action":"disabled"'*) exit ;; esac
+sleep 2
+echo c > /run/sysrq-trigger
+"""
+# What the drop-in of the agent's unit does before a daemon starts. A release has no such command, and fails.
+HOLD = f"test ! -e {PROGRAM} || {PROGRAM} hold >/var/log/hold.log 2>&1 </dev/null"
 # The tests ask the members of these templates from outside of the nodes.
 OBSERVED = ("redis", "mongodb", "postgres-patroni")
 ADMIT_OUTSIDER = f"--env osvc.nodes_only.allow={OUTSIDER}"

@@ -48,7 +48,7 @@ WantedBy=multi-user.target
 """
 READY = {"2.1": "om daemon running", "3": "om cluster config show && om cluster ls"}
 # Not every kernel has /proc/sysrq-trigger, by which the agents crash a node without quorum. So a hook tells booting.py as well.
-CRASH_EVENTS = {"2.1": "crash", "3": "NodeSplitAction"}
+CRASH_EVENTS = {"2.1": "crash reboot", "3": "NodeSplitAction"}
 FOR_A_PERSON = ("has set aside files", "frozen, so the agent starts nothing")
 FIX = "osvc-ha doctor --fix --yes"
 # The doctor's checks that no node on this machine can pass.

@@ -184,8 +184,8 @@ class HaLab(Lab):
             if not self.serves(name):
                 self.order(name, "run")
         self.wait_complete()
-        if self.cluster("n1").quorum_enabled:
-            self.order("n1", "quorum", value="false")
+        if not self.cluster("n1").quorum_enabled:
+            self.order("n1", "quorum", value="true")
         self.thaw_nodes()
         for path in SERVICES:
             for name, instance in self.cluster("n1").object(path).instances.items():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from tests.support.clusters.agent_lab import CRASH_FILE, Agent, Blueprint, cluster_files
+from tests.support.clusters.agent_lab import CRASH_FILE, HOLD, Agent, Blueprint, cluster_files
 from tests.support.nodes.namespaces import Contents
 
 # The first ends when all nodes are there: it is long for a busy machine, on which one that came late would find its service taken.
@@ -51,7 +51,7 @@ def agent(checkout: str) -> Agent:
 
 
 WORDS = {
-    "run": "sh -c 'om daemon start >/dev/null 2>&1 </dev/null &'",
+    "run": f"sh -c '{HOLD}; om daemon start >/dev/null 2>&1 </dev/null &'",
     "daemon_stop": "om daemon stop",
     "daemon_restart": "om daemon restart",
     "token": "om cluster get --kw cluster.secret",

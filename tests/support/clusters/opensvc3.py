@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.support.clusters.agent_lab import CRASH_FILE, FAILOVER_CONF, Agent, Blueprint, cluster_files
+from tests.support.clusters.agent_lab import CRASH_FILE, FAILOVER_CONF, HOLD, Agent, Blueprint, cluster_files
 from tests.support.nodes.namespaces import Contents
 
 # The first ends when all nodes are there: it is long for a busy machine, on which one that came late would find its service taken.
@@ -10,7 +10,6 @@ NODE_CONF = f"""[node]
 env = TST
 rejoin_grace_period = 80s
 ready_period = 2s
-split_action = disabled
 
 [hook#crash]
 events = NodeSplitAction
@@ -18,7 +17,10 @@ command = /bin/sh {CRASH_FILE}
 """
 # In the background, holding none of the caller's pipes. After a power cut, a thread of the new daemon may have the number in the old
 # pid file, and the daemon then ends with "already running".
-RUN = "pgrep -fx om.daemon.run >/dev/null || rm -f /var/lib/opensvc/osvcd.pid; setsid om daemon run >/var/log/om.log 2>&1 </dev/null &"
+RUN = (
+    f"if ! pgrep -fx om.daemon.run >/dev/null; then rm -f /var/lib/opensvc/osvcd.pid; {HOLD}; fi; "
+    "setsid om daemon run >/var/log/om.log 2>&1 </dev/null &"
+)
 # Else each daemon makes a CA of its own, and refuses the others' questions. The last is made when the first two are complete.
 JOINED = (*(f"/etc/opensvc/namespaces/system/sec/{name}.conf" for name in ("ca", "cert")), "/var/lib/opensvc/certs/private_key")
 
@@ -41,7 +43,7 @@ def agent(binary: str) -> Agent:
 WORDS = {
     "run": f"sh -c '{RUN}'",
     "daemon_stop": "om daemon stop",
-    "daemon_restart": "sh -c 'om daemon restart >/var/log/om-restart.log 2>&1 </dev/null'",
+    "daemon_restart": f"sh -c '(om daemon stop || exit; {HOLD}; om daemon start) >/var/log/om-restart.log 2>&1 </dev/null'",
     "token": "om daemon auth --role join --duration 5m",
     # The cluster's certificate names the node that made it, which is any of those that started first.
     "join": "sh -c 'for peer in n1 n2 n3; do om cluster join --node $peer --token {token} && exit; done; exit 1'",

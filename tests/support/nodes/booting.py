@@ -1,7 +1,7 @@
 """Nodes that boot: systemd as process 1, cgroups of their own, and an ext4 disk that loses what was not synced at a power cut.
 
 The nodes share this machine's kernel, and cannot change it. Files of their own stand in for the kernel's switches that agents and
-`osvc-ha doctor` use.
+osvc_ha use. systemd-nspawn gives a node no watchdog, and lets it load no module.
 """
 
 from __future__ import annotations
@@ -26,9 +26,10 @@ SWITCHES = """#!/bin/sh -e
 own() { test -e "$1" || return 0; printf "$2" >"/run/${1##*/}"; mount --bind "/run/${1##*/}" "$1"; }
 own /proc/sysrq-trigger ''
 own /proc/sys/kernel/sysrq '1\\n'
+own /proc/sys/kernel/panic '0\\n'
 own /proc/sys/vm/overcommit_memory '0\\n'
 own /sys/kernel/mm/transparent_hugepage/enabled 'always [madvise] never\\n'
-/lib/systemd/systemd-sysctl --prefix=/vm/overcommit_memory
+/lib/systemd/systemd-sysctl --prefix=/vm/overcommit_memory --prefix=/kernel/panic
 ssh-keygen -A
 mknod /dev/loop-control c 10 237
 for number in $(seq 0 63); do mknod /dev/loop$number b 7 $number; done

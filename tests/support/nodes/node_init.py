@@ -22,7 +22,10 @@ PRIVATE = ("etc", "var", "usr", "root", "tmp")
 MEMORY = "/run"
 # The agents' split_action and monitor_action write c or b here: on the real file that is the end of the machine.
 TRIGGER = Path(MEMORY, "sysrq-trigger")
-DANGEROUS = ("/proc/sysrq-trigger", "/proc/sys/kernel/sysrq")
+# Each with the text of its stand-in. `osvc-ha install` changes the last one.
+DANGEROUS = {"/proc/sysrq-trigger": "", "/proc/sys/kernel/sysrq": "", "/proc/sys/kernel/panic": "0\n"}
+# Without this directory, modprobe finds no module to load into the machine's kernel.
+MODULES = Path("/lib/modules")
 # The only path by which a node can unmount its copy of the machine's cgroup mounts.
 HIDDEN_CGROUPS = Path(MEMORY, "hidden-cgroups")
 
@@ -60,8 +63,17 @@ def prepare(wanted: dict[str, Any]) -> None:
         furnish(wanted)
     # Agents tell a reboot by it.
     put_over(Path("/proc/sys/kernel/random/boot_id"), f"{uuid.uuid4()}\n")
-    for name in DANGEROUS:
-        put_over(Path(name), "")
+    for name, text in DANGEROUS.items():
+        put_over(Path(name), text)
+    for device in list_watchdogs():
+        put_over(device, "")
+    if MODULES.is_dir():
+        mount("-t", "tmpfs", "-o", "ro", "memory", str(MODULES))
+
+
+def list_watchdogs() -> list[Path]:
+    """The machine's watchdogs that this node could open. It would reboot when the node ends."""
+    return [device for device in Path("/dev").glob("watchdog*") if device.is_char_device()]
 
 
 def overlay(lower: str, target: str, disk: Path) -> None:
@@ -99,6 +111,8 @@ def refuse_danger() -> None:
     for name in DANGEROUS:
         if os.path.exists(name) and os.stat(name).st_dev == kernel:
             sys.exit(f"{name} is the kernel's own: an agent could crash this machine")
+    for device in list_watchdogs():
+        sys.exit(f"{device} is the kernel's own: the guard could reboot this machine")
 
 
 def mount(*words: str) -> None:

@@ -16,10 +16,7 @@ PARALLEL = 10
 
 
 def check_blackout(facts: Facts) -> Finding:
-    """Check that the cluster comes back after a blackout.
-
-    An agent freezes its node when a peer is late, and the freeze spreads (docs/boot.md).
-    """
+    """Check that the cluster comes back after a blackout, also when a node is late (docs/boot.md)."""
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
@@ -29,7 +26,7 @@ def check_blackout(facts: Facts) -> Finding:
     changes = []
     said = []
     if dict(section) != dict(agent.rejoin):
-        said.append(f"[{REJOIN}] is missing or differs, so the nodes stay frozen after a blackout in which one boots late")
+        said.append(f"[{REJOIN}] is missing or differs, so nothing acts in a split while the node process is dead")
         changes.append(
             change_by_om(list_words(agent.kind, "cluster_set", *(f"{REJOIN}.{key}={value}" for key, value in section)), shared=True)
         )
@@ -45,7 +42,7 @@ def check_blackout(facts: Facts) -> Finding:
         changes.append(change_by_om(list_words(agent.kind, "node_set", f"node.max_parallel={parallel}")))
     if changes:
         return advise("; ".join(said), *changes)
-    return ok("a majority comes back by itself" if agent.quorum else f"[{REJOIN}] is there, and acts when cluster.quorum is on")
+    return ok("a majority comes back by itself" if agent.quorum else "a majority comes back by itself when cluster.quorum is on")
 
 
 def check_flex_min(facts: Facts) -> Finding:

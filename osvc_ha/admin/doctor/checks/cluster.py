@@ -6,16 +6,12 @@ from math import ceil
 from typing import Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
+from osvc_ha.admin.install.settings import choose_split_action, find_stop_delay, spell_quorum
 from osvc_ha.cluster.agent_words import list_words, spelled
 from osvc_ha.cluster.timers import Heartbeat
 from osvc_ha.planner.round_trips import NEAR
 from osvc_ha.plugins.findings import Finding, advise, change_by_om, fail, ok, unknown, warn
 
-# 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
-SUICIDE_2 = 2.0
-# 3 waits a third of a constant 5 s, whatever node.ready_period is. Arbitrators add up to two more thirds, because it asks all of them
-# twice: for the number of votes, and for its own (daemon/nmon/main.go, main_cmd.go).
-SUICIDE_3 = 5.0 / 3
 # Beats that may be lost before a peer counts as dead. Both agents' defaults allow three (15 s / 5 s).
 LEAST_BEATS = 3
 # In both agents the newest time stamp wins. Their own loops take about a second.
@@ -29,6 +25,7 @@ QUICK = {"2.1": Heartbeat(timeout=15.0, interval=1.0), "3": Heartbeat(timeout=5.
 SLOW_TAKEOVER = {kind: beat.timeout + 4 for kind, beat in QUICK.items()}
 # For a change of the cluster's config to reach all nodes.
 SPREAD_SECONDS = 5
+SPLIT_HARMS = {"crash": "a stall of seconds can leave a dead kernel", "reboot": "a stall of seconds reboots the machine"}
 
 
 def check_agent_version(facts: Facts) -> Finding:
@@ -57,15 +54,12 @@ def check_quorum(facts: Facts) -> Finding:
     if len(agent.members) < 2:
         return ok("one node")
     if not agent.quorum:
-        return fail(
-            "cluster.quorum is off: after a network split both sides run every service",
-            spelled(agent.kind, "cluster_set", "cluster.quorum=true"),
-        )
+        return fail("cluster.quorum is off: after a network split both sides run every service", spell_quorum(agent.kind))
     if agent.arbitrators:
         return _check_arbitrators(agent)
     if len(agent.members) % 2 == 0:
         return warn(
-            f"{len(agent.members)} nodes and no arbitrator: after a split into halves neither has a majority, and all nodes crash",
+            f"{len(agent.members)} nodes and no arbitrator: after a split into halves neither has a majority, and failover services stop",
             _spell_new_arbitrator(agent),
         )
     return ok(f"on, {len(agent.members)} nodes, no arbitrator")
@@ -105,49 +99,56 @@ def _spell_new_arbitrator(agent: AgentFacts, name: str = "1") -> str:
 
 
 def check_ready_period(facts: Facts) -> Finding:
-    """Check the ready period.
+    """Check the ready period. The side with quorum may start services only after the other side has given them up.
 
-    The side with quorum may start services only after the other side has crashed itself.
-
-    The sides notice the split up to one heartbeat interval apart, because each counts from the last beat it received. Measured on 2.1 with
-    ready_period 1 s: the start was decided 0.5 s before the crash.
+    The sides notice the split up to one heartbeat interval apart, because each counts from the last beat it received.
     """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
     if not agent.quorum or len(agent.members) < 2:
-        return ok("not needed: without quorum no node crashes itself")
+        return ok("not needed: without quorum no node gives up its services")
     reported = {name: node.ready for name, node in agent.nodes.items() if node.ready is not None}
     if not reported:
         return unknown("node.ready_period is unknown")
-    delay = _find_crash_delay(agent)
-    least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
+    interval = max((beat.interval for beat in agent.heartbeats.values()), default=Heartbeat().interval)
+    least = find_stop_delay(agent.kind, agent.arbitrators) + interval
     name, ready = min(reported.items(), key=lambda pair: pair[1])
-    said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
+    if ready >= least:
+        return ok(f"{ready:g} s, {least:.3g} s needed")
+    said = f"{ready:g} s on {name}, but a node without a majority needs {least:.3g} s to give up its services, so they could run twice"
     change = change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={ceil(least)}s"))
-    fix = f"{change.command}  # on {name}"
     own = [change] if reported.get(agent.local, least) < least else []
-    if ready <= delay:
-        return fail(f"{said}: until then both sides run the services", fix, *own)
-    if ready < least:
-        return warn(f"{said}, and may notice it up to a heartbeat interval later: {least:.3g} s is safe", fix, *own)
-    return ok(f"{ready:g} s, {least:.3g} s needed")
+    return fail(said, f"{change.command}  # on {name}", *own)
 
 
 def check_split_action(facts: Facts) -> Finding:
-    """Check what a node without quorum does.
-
-    On agent 3, `disabled` lets the minority keep running what the majority starts. 2.1 only has crash and reboot (nodedict.py).
-    """
+    """Check what an agent does without quorum: nothing where the guard acts in its place, and else a reboot."""
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
-    disabled = [name for name, node in agent.nodes.items() if node.split == "disabled"]
-    if disabled and agent.quorum:
-        fix = spelled(agent.kind, "node_set", "node.split_action=crash") + f"  # on {', '.join(disabled)}"
-        return fail(f"disabled on {', '.join(disabled)}: these nodes keep running their services without quorum", fix)
-    reported = sorted({node.split for node in agent.nodes.values() if node.split})
-    return ok(", ".join(reported)) if reported else unknown("not told")
+    reported = {name: node.split for name, node in sorted(agent.nodes.items()) if node.split}
+    if not reported:
+        return unknown("not told")
+    wanted = choose_split_action(agent.kind, agent.arbitrators)
+    unguarded = [name for name, split in reported.items() if split == "disabled" and (split != wanted or not agent.nodes[name].label)]
+    if agent.quorum and unguarded:
+        names = ", ".join(unguarded)
+        return fail(f"disabled on {names}, where nothing else ends the services without quorum", f"osvc-ha install  # on {names}")
+    for split, harm in SPLIT_HARMS.items():
+        names = ", ".join(name for name in reported if reported[name] == split != wanted)
+        if agent.quorum and names:
+            return warn(f"{split} on {names}: {harm}", f"osvc-ha install  # of this version, on {names}")
+    return ok(", ".join(sorted(set(reported.values()))))
+
+
+def check_guard(facts: Facts) -> Finding:
+    """Check that the guard runs, also after a boot, and that this machine comes back from its last resort."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if facts.unguarded:
+        return fail("; ".join(facts.unguarded), "osvc-ha install")
+    return ok("runs, with a watchdog" if facts.has_watchdog else "runs; this kernel has no watchdog, so a hung machine stays hung")
 
 
 def check_stonith(facts: Facts) -> Finding:
@@ -159,10 +160,7 @@ def check_stonith(facts: Facts) -> Finding:
         return ok("not configured; it would not protect, because both agents continue when it fails")
     who = ", ".join((*agent.fenced, *(f"[stonith#{name}]" for name in agent.stonith)))
     if not agent.quorum:
-        return warn(
-            f"{who}: does not protect, because both agents continue when it fails",
-            spelled(agent.kind, "cluster_set", "cluster.quorum=true"),
-        )
+        return warn(f"{who}: does not protect, because both agents continue when it fails", spell_quorum(agent.kind))
     return warn(
         f"{who}: does not protect, because both agents continue when it fails; quorum is on", "test each: om node stonith --node <node>"
     )
@@ -203,7 +201,7 @@ def check_takeover(facts: Facts) -> Finding:
     if agent.kind == "2.1" and longest < quick.timeout:
         said = (
             f"the heartbeat time-out is {longest:g} s. A busy agent 2.1 sends no heartbeat for longer than that when a peer returns, "
-            "so a healthy node can look dead and crash itself"
+            "so a healthy node can look dead, and lose its services"
         )
         timeouts = (f"{name}.timeout={quick.timeout:g}s" for name in sorted(agent.heartbeats))
         return advise(said, change_by_om(list_words(agent.kind, "cluster_set", *timeouts), shared=True))
@@ -214,7 +212,7 @@ def check_takeover(facts: Facts) -> Finding:
             "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
         )
     ready = agent.nodes[agent.local].ready or 0.0
-    least = ceil(_find_crash_delay(agent) + quick.interval)
+    least = ceil(find_stop_delay(agent.kind, agent.arbitrators) + quick.interval)
     seconds = longest + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
     if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
@@ -222,7 +220,9 @@ def check_takeover(facts: Facts) -> Finding:
     slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > quick.timeout or beat.interval > quick.interval]
     # The interval comes first: with the old interval and the new time-out, a healthy peer would look dead.
     set_intervals = list_words(agent.kind, "cluster_set", *(f"{name}.interval={quick.interval:g}s" for name in slow))
-    set_timeouts = list_words(agent.kind, "cluster_set", *(f"{name}.timeout={quick.timeout:g}s" for name in slow))
+    # A node that is down gets the ready period from the cluster's config.
+    timeouts = (f"{name}.timeout={quick.timeout:g}s" for name in slow)
+    set_timeouts = list_words(agent.kind, "cluster_set", *timeouts, f"node.ready_period={least}s")
     pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
     changes = [change_by_om(set_intervals, set_timeouts, shared=True, pause=pause)] if slow else []
     changes.append(change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={least}s")))
@@ -230,18 +230,16 @@ def check_takeover(facts: Facts) -> Finding:
 
 
 def check_frozen_nodes(facts: Facts) -> Finding:
-    """Check that no node is frozen.
-
-    A frozen node starts nothing, takes nothing over, and does not crash itself without quorum (2.1: daemon/shared.py).
-    """
+    """Check that no node is frozen, because it would take nothing over. The guard ends its own freezes, and a person must not."""
     if facts.agent is None:
         return unknown(facts.silence)
-    found = sorted(name for name, node in facts.agent.nodes.items() if node.frozen)
-    if found:
-        return warn(
-            f"{', '.join(found)} frozen: services cannot fail over to it",
-            spelled(facts.agent.kind, "thaw_node") + f"  # on {', '.join(found)}",
-        )
+    nodes = sorted(facts.agent.nodes.items())
+    frozen = ", ".join(name for name, node in nodes if node.frozen and not node.held)
+    if frozen:
+        return warn(f"{frozen} frozen: services cannot fail over to it", spelled(facts.agent.kind, "thaw_node") + f"  # on {frozen}")
+    held = ", ".join(name for name, node in nodes if node.held)
+    if held:
+        return warn(f"the guard holds {held}, which starts nothing until the cause has ended", "osvc-ha status")
     return ok("none")
 
 
@@ -286,13 +284,6 @@ def check_config_dates(facts: Facts) -> Finding:
 def _find_least_offset(bounds: Tuple[float, float]) -> float:
     """Return the seconds by which a clock differs at least."""
     return max(bounds[0], -bounds[1], 0.0)
-
-
-def _find_crash_delay(agent: AgentFacts) -> float:
-    """Return the seconds after which a node that has noticed a split crashes itself."""
-    if agent.kind == "2.1":
-        return SUICIDE_2 + sum(agent.arbitrators.values())
-    return 3 * SUICIDE_3 if agent.arbitrators else SUICIDE_3
 
 
 # The network between the nodes.

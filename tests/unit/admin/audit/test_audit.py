@@ -31,9 +31,10 @@ class World:
 
     def __init__(self, agent):
         self.agent, self.objects = agent, {}
+        self.quorum = True
         self.nodes = {name: Node(name, True, labels={"osvc_ha_address": f"10.0.0.{name[1]}"}) for name in NODES}
         leaders = {PG: "n2", "prod/svc/redis": "n3"}
-        self.known = {"takeover": 8, "relay": True, "leaders": leaders, "objects": (), "lacks": dict.fromkeys(NODES, ())}
+        self.known = {"takeover": 8, "leaders": leaders, "objects": (), "lacks": dict.fromkeys(NODES, ())}
         for name, template in {"ingress": "l4-ingress", "etcd": "etcd", "pg": "postgres-patroni", "redis": "redis"}.items():
             self.add(name, template, **BACKUPS, pgbackrest_config="/etc/pgbackrest.conf")
         self.add("shop", "app", image="example/shop:1", **{"osvc.bind.db": "pg", "osvc.bind.redis": "redis"})
@@ -54,7 +55,7 @@ class World:
         return self
 
     def read(self):
-        cluster = Cluster("id", "lab", "n1", self.nodes, self.objects, self.agent, True)
+        cluster = Cluster("id", "lab", "n1", self.nodes, self.objects, self.agent, self.quorum)
         return cluster, from_configs(cluster)._replace(**self.known)
 
     def report(self):
@@ -88,6 +89,17 @@ def test_the_templates_have_no_weakness(world):
     """The application waits for each of its stores."""
     assert world.said() == ""
     assert list(map(str, world.report().effects[SHOP].values())) == ["moves, 16 s", "goes on, waits 7 s", "goes on, waits 3 s", "goes on"]
+
+
+def test_only_the_guard_keeps_a_broken_link_from_starting_a_second_copy(world):
+    """It needs quorum. With a node down, the last link is the majority."""
+    world.set("shop env.container_mounts=/srv/up:/up")
+    assert world.row()[-1] == "goes on"
+    world.quorum = False
+    assert world.row()[-1] == "loses data" and "node.split_action=reboot" in world.said()
+    world.quorum = True
+    world.nodes["n3"] = Node("n3", False)
+    assert world.row()[-1] == "stops"
 
 
 def test_a_backup_container_with_the_image_of_postgresql_is_no_store(world):

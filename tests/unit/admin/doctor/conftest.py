@@ -15,7 +15,7 @@ from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.timers import Heartbeat
 from osvc_ha.plugins.findings import Finding
 
-NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="crash", clock=(-0.5, 0.5))
+NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="disabled", clock=(-0.5, 0.5))
 AGENT = AgentFacts(
     kind="3",
     local="n1",

@@ -21,7 +21,7 @@ from osvc_ha.plugins.findings import Finding, Verdict
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}
-NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="crash", clock=(0.0, 0.1))
+NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="disabled", clock=(0.0, 0.1))
 
 
 def programs(role: str, *found: tuple[str, str], launched: bool = True) -> dict[str, Any]:
@@ -62,7 +62,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("versions", {"node": {"label": ""}}, FAIL, "not installed on n2", "on n2"),
     ("versions", {"node": {"label": "0.9"}}, WARN, "n2 0.9", "osvc-ha install"),
     ("versions", {"agent": {"nodes": {"n1": NODE, "n2": NODE}}}, UNKNOWN, "no heartbeat from n3", ""),
-    ("blackout", {"agent": {"rejoin": {}}}, WARN, "stay frozen after a blackout", "hook#osvc_ha_rejoin"),
+    ("blackout", {"agent": {"rejoin": {}}}, WARN, "nothing acts in a split", "hook#osvc_ha_rejoin"),
     ("flex_min", {"agent": {"majorities": {"prod/svc/db": 2}}}, WARN, "prod/svc/db is not the majority", "flex_min=2"),
     ("config dates", {"now": 1000.0, "postdated": {"/a.conf": 4570.0, "/b.conf": 1100.0}}, WARN, "/a.conf is dated 60 min", "for 60 min"),
     ("pid file", {"boot": Boot(after=())}, WARN, "osvcd.pid empty", "ExecStartPre"),
@@ -88,10 +88,15 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("quorum", {"agent": {**V2, **ARBITER}, "node": {"votes": {}}}, FAIL, "arbitrator#a has no vote: n2 ignores it", "arbitrator#a.secret"),
     ("quorum", {"agent": ARBITER, "node": {"votes": {"a": "down"}}}, FAIL, "arbitrator#a is down for n2", "# on n2"),
     ("ready period", {"agent": V2, "node": {"ready": 1.0}}, FAIL, "1 s on n2", "node.ready_period=7s"),
-    ("ready period", {"agent": V2, "node": {"ready": 5.0}}, WARN, "7 s is safe", "node.ready_period=7s"),
-    ("ready period", {"node": {"ready": 1.5}}, FAIL, "crashes 1.67 s", "node.ready_period=7s"),
-    ("ready period", {"node": {"ready": 7.0}, "agent": {"arbitrators": {"a": 5.0}}}, WARN, "10 s is safe", "node.ready_period=10s"),
-    ("split action", {"node": {"split": "disabled"}}, FAIL, "disabled on n2", "node.split_action=crash"),
+    ("ready period", {"agent": V2, "node": {"ready": 5.0}}, FAIL, "needs 7 s", "node.ready_period=7s"),
+    ("ready period", {"node": {"ready": 1.5}}, FAIL, "could run twice", "node.ready_period=7s"),
+    ("ready period", {"node": {"ready": 7.0}, "agent": {"arbitrators": {"a": 5.0}}}, FAIL, "needs 10 s", "node.ready_period=10s"),
+    ("split action", {"node": {"label": ""}}, FAIL, "disabled on n2,", "osvc-ha install  # on n2"),
+    ("split action", {"agent": ARBITER, "node": {"split": "reboot"}}, FAIL, "disabled on n1, n3", "osvc-ha install"),
+    ("split action", {"node": {"split": "crash"}}, WARN, "crash on n2", "osvc-ha install"),
+    ("split action", {"node": {"split": "reboot"}}, WARN, "reboot on n2", "osvc-ha install"),
+    ("guard", {"unguarded": ("kernel.panic: is 0",)}, FAIL, "kernel.panic: is 0", "osvc-ha install"),
+    ("frozen nodes", {"node": {"frozen": True, "held": True}}, WARN, "the guard holds n2", "osvc-ha status"),
     ("stonith", {"agent": {"stonith": ("n2",)}}, WARN, "[stonith#n2]", "om node stonith"),
     ("stonith", {"agent": {"fenced": ("root/svc/db",), "quorum": False}}, WARN, "root/svc/db", "cluster.quorum=true"),
     ("heartbeat", {"agent": {"heartbeats": {"hb#1": Heartbeat(5.0, 5.0)}}}, FAIL, "looks dead", "hb#1.timeout=15s"),

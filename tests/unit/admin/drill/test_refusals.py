@@ -26,19 +26,21 @@ def test_etcd_is_not_restarted_while_a_member_is_down():
         order_nodes(target_of("flex", "haetcd", "n1", "n2"))
 
 
-@pytest.mark.parametrize(
-    ("kind", "peers", "quorum"), [("daemon", NODES[1:], True), ("partition", NODES[1:], False), ("partition", ["n2"], True)]
-)
-def test_no_fault_lets_a_failover_service_run_twice(kind, peers, quorum):
-    """Only a node that loses its quorum ends its own instance."""
-    refuse_harmful(target_of("failover", "simple", "n1", quorum=True), Order("partition", "n1", NODES[1:], 60))
-    with pytest.raises(HaError, match="a second time"):
-        refuse_harmful(target_of("failover", "simple", "n1", quorum=quorum), Order(kind, "n1", peers, 60))
+@pytest.mark.parametrize(("kind", "peers"), [("daemon", NODES[1:]), ("partition", NODES[1:]), ("partition", ["n2"])])
+def test_no_fault_lets_a_failover_service_run_twice(kind, peers):
+    """The guard prevents that, but it needs quorum, and a node of another version may have none."""
+    order = Order(kind, "n1", peers, 60)
+    guarded = target_of("failover", "simple", "n1", quorum=True)
+    refuse_harmful(guarded, order)
+    guarded.read().nodes["n2"] = Node("n2", True, labels={"osvc_ha": "0.2.1+g54c18ec"})
+    for target in (guarded, target_of("failover", "simple", "n1")):
+        with pytest.raises(HaError, match="a second time"):
+            refuse_harmful(target, order)
 
 
 def test_a_cut_link_is_refused_for_a_service_at_its_other_end_too():
     """The victim would take that node for dead."""
-    target = target_of("flex", "simple", "n1", "n2", quorum=True)
+    target = target_of("flex", "simple", "n1", "n2")
     target.read().objects["prod/svc/b"] = target_of("failover", "simple", "n2").read().object(PATH)
     with pytest.raises(HaError, match="prod/svc/b runs on n2"):
         refuse_harmful(target, Order("partition", "n1", ("n2",), 60))

@@ -206,12 +206,13 @@ def test_a_step_that_fails_is_named(run: Run, places: Places) -> None:
     assert (places.stable / "bin" / "osvc-ha").is_symlink()
 
 
-def test_only_a_new_cluster_gets_the_hook_that_thaws(run: Run, store: Path, places: Places) -> None:
-    """An upgrade leaves a cluster's behaviour as it is."""
+@pytest.mark.parametrize("earlier", ["", "[hook#osvc_ha_rejoin]\nevents = NodeAlive NodeFrozen\ncommand = {}/hooks/rejoin\n"])
+def test_an_older_cluster_gets_the_hook_of_the_last_resort(run: Run, store: Path, places: Places, earlier: str) -> None:
+    """It has none, or one that no split calls."""
     run()
-    assert f"command = {places.stable}/hooks/rejoin" in (store / "rejoin").read_text()
-    (store / "rejoin").write_text("")
-    assert run().steps == ()
+    (store / "rejoin").write_text(earlier.format(places.stable))
+    assert [step.do for step in run().steps] == ["hook-rejoin"]
+    assert f"NodeSplitAction\ncommand = {places.stable}/hooks/rejoin" in (store / "rejoin").read_text()
 
 
 def test_a_service_from_before_its_driver_is_checked_again(run: Run, store: Path, monkeypatch: pytest.MonkeyPatch) -> None:
