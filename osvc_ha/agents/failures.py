@@ -9,6 +9,7 @@ import json
 import uuid
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Optional
 from urllib.parse import quote, unquote
 
 from osvc_ha.agents import raw, rest
@@ -100,7 +101,8 @@ def _set_state(path: str, state: str, host: Host) -> None:
         _post(socket, f"/api/instance/path/{quote(path)}/progress", {"state": state, "session_id": SESSION})
 
 
-def _post(socket: Path, route: str, document: Mapping[str, str] = {}) -> None:
-    status, body = ask(str(socket), "POST", route, rest.SECONDS, json.dumps(document).encode())
+def _post(socket: Path, route: str, document: Optional[Mapping[str, str]] = None) -> None:
+    """The agent closes the connection without reading a body that it does not need."""
+    status, body = ask(str(socket), "POST", route, rest.SECONDS, json.dumps(document).encode() if document else None)
     if status != 200:
         raise ApplyError(f"agent 3 POST {route}: HTTP {status}: {body.strip()}")

@@ -52,14 +52,10 @@ class Retry(NamedTuple):
 
 
 class Local(NamedTuple):
-    """Holds what only this node knows of its instance.
-
-    down: its resources that are down. is_stopped: a person has stopped one of them. is_held: the node's freeze is osvc_ha's own.
-    """
+    """Holds more of this node's instance. down: its resources that are down. is_stopped: a person has stopped one of them."""
 
     down: Sequence[str] = ()
     is_stopped: bool = False
-    is_held: bool = False
 
 
 Look = Tuple[str, str, str]
@@ -106,7 +102,7 @@ def is_troubled(service: Object, cluster: Cluster) -> bool:
 def is_retried(service: Object, node: str, cluster: Cluster) -> bool:
     """Does a node try its failed instance again, as far as the other nodes can tell?"""
     instance = service.instances[node]
-    is_frozen = instance.frozen or cluster.node(node).frozen
+    is_frozen = instance.frozen or (cluster.node(node).frozen and not cluster.node(node).held)
     return instance.state in RETRIED and not is_frozen and _is_left_to_the_cluster(service, node, cluster)
 
 
@@ -124,7 +120,7 @@ def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) ->
         return retry
     # A held node starts nothing, but it must not keep the service from a node that could.
     frees_standby = retry and retry.remedy in (Remedy.GIVE_WAY, Remedy.ABORT) and cluster.standbys(service.path, after=cluster.local)
-    return retry if local.is_held and frees_standby else None
+    return retry if cluster.node(cluster.local).held and frees_standby else None
 
 
 def _choose_for_instance(service: Object, cluster: Cluster, local: Local, pause: float) -> Optional[Retry]:

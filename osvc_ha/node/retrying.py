@@ -9,10 +9,9 @@ from contextlib import suppress
 from typing import Any, Dict, Optional
 
 from osvc_ha.agents import failures, stopped_resources
-from osvc_ha.agents.holds import is_held
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.cluster.freezes import NODE, Report
+from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.retries import FORGET_SECONDS, PAUSES, RETRIED, History, Local, Remedy, Retry, choose_retry, is_troubled
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
@@ -67,6 +66,10 @@ class _Retries:
     def check_services(self) -> float:
         """Begin the remedies that are due. Return the seconds until the next check."""
         cluster, status = self._feed.read_with_status()
+        if any(service.is_ordered and is_troubled(service, cluster) for service in cluster.objects.values()):
+            # The feed does not notice the end of an order.
+            self._feed.read()
+            cluster, status = self._feed.read_with_status()
         if not self._has_begun:
             failures.end_interrupted_stops(cluster, self._host)
             self._has_begun = True
@@ -103,7 +106,7 @@ class _Retries:
             # The agent starts, drains or shuts down.
             return None
         is_stopped = any(stopped_resources.is_marked(service.path, rid, self._host) for rid in service.config if "#" in rid)
-        return choose_retry(service, cluster, Local(report.down.get(service.path, ()), is_stopped, is_held(NODE)), tries)
+        return choose_retry(service, cluster, Local(report.down.get(service.path, ()), is_stopped), tries)
 
     def _apply_retry(self, path: str, retry: Retry, tries: int) -> None:
         """A service that stays broken gets no more lines in the log once its pause has stopped growing."""

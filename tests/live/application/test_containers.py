@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from osvc_ha.cluster.freezes import HELD_AT
+from osvc_ha.cluster.types import HELD_AT
 from osvc_ha.lab.processes import wait_until
 from tests.support.nodes import containers, namespaces
 from tests.support.sites import applications

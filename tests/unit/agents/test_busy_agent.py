@@ -1,5 +1,6 @@
 """Orders that agent 3 reports as rejected. The lab's test_switchover.py shows a queued order on the real agent."""
 
+import queue
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -148,3 +149,34 @@ def test_a_failing_container_is_restarted_only_if_its_service_stays(monkeypatch,
     )
     assert host.ran[0][2] == "switch"
     assert any("stop" in argv for argv in host.ran) == restarted
+
+
+def fail_container(host, cluster):
+    """A new watcher sees the end of its container, and has no restarts."""
+    config = SYSTEM.parse({"path": SHOP, "engine": "docker", "restarts": "0"})
+    container = watcher.Container("container#1", "shop", False)
+    watcher.Watcher(config, {}, Hosting(None, host, Ended(), None))._handle_failure(container, watcher.GONE, cluster)
+
+
+def on_three_nodes(**third):
+    nodes = {name: Node(name, True) for name in ("n1", "n2", "n3")}
+    instances = {"n1": Instance("n1", "up"), "n2": Instance("n2", "down"), "n3": Instance("n3", "down", **third)}
+    return Cluster("1", "lab", "n1", nodes, {SHOP: Object(SHOP, tuple(nodes), instances)})
+
+
+def test_a_service_that_comes_back_to_a_failing_node_moves_to_another_standby(monkeypatch):
+    """After a failed start, the agents choose the first node again."""
+    monkeypatch.setattr(watcher, "_last_heirs", {})
+    host = FakeHost(programs={"om": Completed(0, "", "")})
+    for _ in range(3):
+        fail_container(host, on_three_nodes())
+    assert [argv[-1] for argv in host.ran] == ["n2", "n3", "n2"]
+
+
+def test_a_move_thaws_no_instance_that_a_person_has_frozen(monkeypatch):
+    """A switch of agent 3 thaws all instances."""
+    stopped = queue.Queue()
+    monkeypatch.setattr(watcher, "give_way", lambda path, _: stopped.put(path))
+    host = FakeHost()
+    fail_container(host, on_three_nodes(frozen=True))
+    assert stopped.get(timeout=10) == SHOP and not host.ran

@@ -16,11 +16,11 @@ HALF_FAILED = {**HALF, **FAILED}
 GONE = Local(["container#1"])
 
 
-def cluster_of(topology="failover", frozen=(), order="", restart="2", agent="3", **instances):
+def cluster_of(topology="failover", frozen=(), held=(), order="", restart="2", agent="3", **instances):
     """Each instance is down and idle, unless it is named."""
     told = {node: Instance(node, **{"avail": "down", "order": order, **instances.get(node, {})}) for node in NODES}
     config = {"DEFAULT": {"flex_target": "{#nodes}"}, "container#1": {"restart": restart}}
-    nodes = {node: Node(node, True, node in frozen) for node in NODES}
+    nodes = {node: Node(node, True, node in (*frozen, *held), held=node in held) for node in NODES}
     return Cluster("1", "lab", "n1", nodes, {PATH: Object(PATH, NODES, told, topology, "ha", config)}, agent)
 
 
@@ -91,11 +91,10 @@ def test_a_service_that_only_warns_is_not_stopped():
 
 def test_a_held_node_starts_nothing_and_gives_way_only_to_a_free_node():
     """A broken link can last for hours."""
-    held = GONE._replace(is_held=True)
-    assert choose(cluster_of(frozen=["n1", "n2"], n1=HALF_FAILED), held).remedy == Remedy.GIVE_WAY
-    assert choose(cluster_of(frozen=NODES, n1=HALF_FAILED), held) is None
-    assert choose(cluster_of("flex", frozen=["n1"], n1=HALF_FAILED), held) is None
-    assert choose(cluster_of(frozen=["n1"], n1=FAILED), held) is None
+    assert choose(cluster_of(held=["n1", "n2"], n1=HALF_FAILED)).remedy == Remedy.GIVE_WAY
+    assert choose(cluster_of(held=NODES, n1=HALF_FAILED)) is None
+    assert choose(cluster_of("flex", held=["n1"], n1=HALF_FAILED)) is None
+    assert choose(cluster_of(held=["n1"], n1=FAILED)) is None
 
 
 def test_the_agents_own_restart_comes_first():

@@ -63,6 +63,8 @@ GONE = "does not run"
 Inspect = Callable[[str], Optional[ContainerDetails]]
 # Service -> when its containers have failed on this node. It outlasts a watcher, so the pauses grow while a service goes round the nodes.
 _failed_at: Dict[str, List[float]] = {}
+# Service -> where this node has moved it last. If it comes back from there, another node gets its turn.
+_last_heirs: Dict[str, str] = {}
 
 
 @dataclass
@@ -363,7 +365,9 @@ class Watcher:
         path = self._config.path
         if len(self._failures) < self._config.restarts or cluster.object(path).topology == "flex":
             return None
-        return next(iter(cluster.standbys(path, after=cluster.local)), None)
+        standbys = cluster.standbys(path, after=cluster.local)
+        in_turn = (node for node in cluster.standbys(path, after=_last_heirs.get(path, cluster.local)) if node in standbys)
+        return next(in_turn, next(iter(standbys), None))
 
     def _move_service(self, heir: str, why: str, cluster: Cluster) -> bool:
         """Return whether the move has begun."""
@@ -373,6 +377,7 @@ class Watcher:
             LOG.warning("%s; the service moves to a node where it is not frozen", why)
             Thread(target=_give_way, args=(path,), name=f"move {path}", daemon=True).start()
             return True
+        _last_heirs[path] = heir
         refusal = order_switch(path, heir, self._host)
         if refusal is None:
             LOG.warning("%s; the service moves to %s", why, heir)
