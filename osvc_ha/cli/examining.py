@@ -12,11 +12,13 @@ from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.agents.engines import open_engine
+from osvc_ha.agents.holds import UNFIT
 from osvc_ha.agents.resource import LastStart
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.agents.sources.engine_rules import has_lost_rules
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.risks import Examination
+from osvc_ha.cluster.sickness import LOST_RULES
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import DOCKER, PODMAN
@@ -24,6 +26,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.machine.ssh import split_via
 from osvc_ha.node.alerts.disks import measure_disks
+from osvc_ha.node.sickness.disks import find_disk_faults, list_directories
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.registry import find_systems, load_system
@@ -104,7 +107,7 @@ def needs_examination(service: Object) -> bool:
 def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Source, host: Host) -> Dict[str, Examination]:
     """Examine this node's instances of these services."""
     services = {path: service for path, service in cluster.objects.items() if path in paths and cluster.local in service.scope}
-    full_disks = list(_find_full_disks(cluster.local, host))
+    sick_disks = list(_find_sick_disks(cluster, host))
     engine_faults = list(_find_engine_faults(cluster.local, reader, host)) if any(map(_list_containers, services.values())) else []
     evaluated = evaluate_quickly(cluster, reader.evaluated)
     profiles = from_configs(cluster).profiles
@@ -113,7 +116,7 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         service = services[path]
         instance = service.instances.get(cluster.local)
         containers = _list_containers(service)
-        risks = [*full_disks, *(engine_faults if containers else ())]
+        risks = [*sick_disks, *(engine_faults if containers else ())]
         if containers and reader.problems:
             return Examination(risks)
         described = {name: open_engine(engine, host).find_container(name) for name, engine in containers.items()}
@@ -146,10 +149,14 @@ def _list_containers(service: Object) -> Dict[str, str]:
     return {name: engine for name, engine in engines.items() if engine in ENGINES}
 
 
-def _find_full_disks(local: str, host: Host) -> Iterator[Risk]:
+def _find_sick_disks(cluster: Cluster, host: Host) -> Iterator[Risk]:
+    """Yield the disks that this node hands over for, and each other one that is nearly full."""
+    faults = find_disk_faults(list_directories(cluster, host), strictly=UNFIT.exists())
+    for fault in faults:
+        yield fault.why, f"{fault.remedy}  # on {cluster.local}"
     for point, share in measure_disks(host).items():
-        if share >= FULL_PERCENT and not point.startswith(BOOT_DISKS):
-            yield f"the disk {point} is full ({share} %)", f"du -xh -d 2 {shlex.quote(point)}  # on {local}; shows what takes the room"
+        if share >= FULL_PERCENT and not point.startswith(BOOT_DISKS) and all(fault.point != point for fault in faults):
+            yield f"the disk {point} is full ({share} %)", f"du -xh -d 2 {shlex.quote(point)}  # on {cluster.local}"
 
 
 def _find_engine_faults(local: str, reader: options.Source, host: Host) -> Iterator[Risk]:
@@ -157,8 +164,7 @@ def _find_engine_faults(local: str, reader: options.Source, host: Host) -> Itera
         yield problem.message, ""
     try:
         if has_lost_rules(host):
-            why = "Docker's firewall rules are gone, so its containers have no way out, and those with a port do not start"
-            yield why, f"systemctl restart docker  # on {local}; restarts its containers"
+            yield LOST_RULES.why, f"{LOST_RULES.remedy}  # on {local}; restarts its containers"
     except HaError as error:
         yield f"Docker's firewall rules cannot be read: {error}", ""
 

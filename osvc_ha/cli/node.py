@@ -22,8 +22,11 @@ from osvc_ha.node.alerts.tasks import Alerts
 from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.follower.assembly import Follower
 from osvc_ha.node.follower.log_lines import Fields, make_handlers
+from osvc_ha.node.log_limits import limit_logs
 from osvc_ha.node.logs import begin_log, logging_to, open_log
 from osvc_ha.node.process import NodeProcess
+from osvc_ha.node.sickness.checkup import Checkup
+from osvc_ha.node.sickness.handover import Giver
 from osvc_ha.node.workers import Work
 from osvc_ha.planner.registry import load_part
 from osvc_ha.project.backup.warnings import list_backup_warnings
@@ -41,12 +44,17 @@ def command(snapshot: Optional[Path]) -> None:
     at once. SIGHUP causes a check of all followers. docs/node.md describes it.
     """
     begin_log()
-    NodeProcess(snapshot, _run_job, plan_task, _list_work).run()
+    NodeProcess(snapshot, _run_job, plan_task, partial(_list_work, snapshot)).run()
 
 
-def _list_work(feed: NodeFeed) -> Mapping[str, Work]:
+def _list_work(snapshot: Optional[Path], feed: NodeFeed) -> Mapping[str, Work]:
     alerts = Alerts(feed.read_with_status, list_backup_warnings, partial(_find_unserved, feed), Host())
+    checkup = Checkup()
+    # A snapshot describes other machines.
+    of_machine: Mapping[str, Work] = {} if snapshot else {"checkup": checkup.run, "handover": lambda hosting: Giver(checkup, hosting).run()}
     return {
+        **of_machine,
+        "logs": limit_logs,
         "alerts": alerts.watch_events,
         "alerts chores": alerts.repeat_chores,
         "alerts questions": alerts.repeat_questions,

@@ -17,6 +17,8 @@ MOST_LINES = 4
 MOST_LETTERS = 1500
 MOST_BYTES = 65536
 LONG = 16 * 1024 * 1024
+# The unit of st_blocks.
+BLOCK_BYTES = 512
 Matters = Callable[[str], Optional[str]]
 """A line of a log -> what to quote of it. "": quote the line only where no other matters. None: never."""
 
@@ -74,18 +76,45 @@ def last_lines(log: Path) -> List[str]:
     return _written_since(log, 0, LONG).splitlines()
 
 
-def is_long(log: Path) -> bool:
+def is_long(log: Path, limit: int = LONG) -> bool:
     """Is it time to ``shorten`` it?"""
-    return _size_of(log) > LONG
+    return _size_of(log) > limit
 
 
-def shorten(log: Path, host: Host) -> None:
-    """Move the text to <log>.1. It is copied, because the server keeps the file open."""
-    host.replace(log.with_name(f"{log.name}.1"), _written_since(log, 0, 2 * LONG))
+def shorten(log: Path, host: Host, limit: int = LONG) -> None:
+    """Move the last text to <log>.1. It is copied, because the server keeps the file open. On a full disk it is dropped."""
+    # Not at the top, for a status check has no use for it.
+    from osvc_ha.machine.untrusted import name_descriptor, open_entry
+
     try:
-        os.close(os.open(log, os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW))
+        # The folder may be a container's, which can put a link or a pipe in the log's place.
+        with open_entry(log.parent, log.name) as source:
+            text = os.pread(source, 2 * limit, max(0, os.fstat(source).st_size - 2 * limit))
+            os.truncate(name_descriptor(source), 0)
     except OSError as error:
         raise ApplyError(f"{log}: cannot be emptied: {error.strerror}") from error
+    host.replace(log.with_name(f"{log.name}.1"), text.decode("utf-8", "ignore"))
+
+
+def free_old_lines(log: Path, limit: int, host: Host) -> None:
+    """Give the room of a log's older lines back when it takes more than ``limit`` bytes. Half of that stays.
+
+    The file keeps its length, because Docker remembers that: after a truncation, `docker logs --follow` would show no new line.
+    """
+    try:
+        with log.open("rb") as source:
+            facts = os.fstat(source.fileno())
+            if min(facts.st_blocks * BLOCK_BYTES, facts.st_size) <= limit:
+                return
+            source.seek(facts.st_size - limit // 2)
+            source.readline(MOST_BYTES)
+            length = source.tell()
+    except OSError:
+        # The container has been removed.
+        return
+    done = host.run(("fallocate", "--punch-hole", "--offset=0", f"--length={length}", str(log)))
+    if done.code:
+        raise ApplyError(f"{log}: cannot be shortened: {done.words}; give its container the option --log-opt=max-size=50m")
 
 
 def _lines(logs: Mapping[Path, int]) -> List[str]:

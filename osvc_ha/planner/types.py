@@ -12,6 +12,8 @@ from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Protocol, Tuple, TypeVar
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
     from osvc_ha.planner.measures import Group, Measures
@@ -225,6 +227,7 @@ class Reporting(NamedTuple):
     notes: warnings for which there is no step, such as a wrong label. facts: names and values, such as the master; no colon in a name.
     measures: the follower's metrics. group: the row in `osvc-ha status`, for a system with a leader.
     risks: why the next fault would not be survived. `osvc-ha status` then checks the resource anew on each node, also on a standby.
+    logs: gets only the Config, and names the logs outside of /run that the node process has to keep short.
     """
 
     notes: Callable[[Any, Any], Tuple[str, ...]] = no_notes
@@ -232,6 +235,7 @@ class Reporting(NamedTuple):
     measures: Optional[Callable[[Any, Any], Measures]] = None
     group: Optional[Callable[[Any, Any], Group]] = None
     risks: Optional[Callable[[Any, Any], Tuple[str, ...]]] = None
+    logs: Optional[Callable[[Any], Tuple[Path, ...]]] = None
 
 
 class Failover(NamedTuple):

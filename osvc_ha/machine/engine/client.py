@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 SECONDS = 60.0
 FIND_SECONDS = 15.0
+# Without a number of lines Docker reads a log from its start, and fails where that has been freed (machine/logs.py).
+MOST_MISSED = 2000
 # A program's exit code does not tell these apart.
 NOT_RUNNING = r"(?i)cannot connect to|error during connect|failed to connect to the docker|while trying to connect to the docker"
 MISSING = r"(?i)no such (container|image|volume|network|object)|image not known|network.* not found"
@@ -147,7 +149,7 @@ class Engine:
 
     def spell_log_stream(self, name: str, since: str) -> Tuple[str, ...]:
         """Return the command that prints each line of a container with its time, until that ends. since: in seconds since the epoch."""
-        return self._spell(["logs", "--timestamps", "--follow", f"--since={since}", name])
+        return self._spell(["logs", "--timestamps", "--follow", f"--tail={MOST_MISSED}", f"--since={since}", name])
 
     def spell_inspection(self, name: str) -> Tuple[str, ...]:
         """Return the command whose output ``parse_inspection`` reads. It needs no osvc_ha on its node."""

@@ -55,6 +55,7 @@ class ContainerDetails(NamedTuple):
 
     image: the name or id with which it was made. status: the engine's word, such as exited. health: None without a health check.
     started_at: as RFC 3339. addresses: by network. wanted_ports: those with a fixed number. open_ports: all that it has now.
+    has_log_limit: it has another driver than json-file, or a size was chosen for it or for the engine.
     """
 
     id: str
@@ -79,6 +80,7 @@ class ContainerDetails(NamedTuple):
     open_ports: Tuple[Published, ...] = ()
     mounts: Tuple[Mounted, ...] = ()
     log_file: Optional[str] = None
+    has_log_limit: bool = False
 
     @property
     def address(self) -> Optional[Address]:
@@ -123,6 +125,7 @@ def parse_container(described: Mapping[str, Any]) -> ContainerDetails:
     config = described.get("Config") or {}
     of_node = described.get("HostConfig") or {}
     policy = of_node.get("RestartPolicy") or {}
+    logging = of_node.get("LogConfig") or {}
     network = described.get("NetworkSettings") or {}
     return ContainerDetails(
         id=described["Id"],
@@ -147,6 +150,7 @@ def parse_container(described: Mapping[str, Any]) -> ContainerDetails:
         open_ports=tuple(_parse_ports(network.get("Ports") or {})),
         mounts=tuple(map(_parse_mount, described.get("Mounts") or ())),
         log_file=described.get("LogPath") or None,
+        has_log_limit=logging.get("Type") != "json-file" or "max-size" in (logging.get("Config") or {}),
     )
 
 

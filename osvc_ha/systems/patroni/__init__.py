@@ -4,7 +4,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Rep
 
 from .client import apply, observe, parse_here
 from .client.members import NEIGHBOURS
-from .config import KEYWORDS
+from .config import BACKUP_LOG, KEYWORDS
 from .plan import desired, facts, guard, notes, plan
 from .plan.status import group, measures
 
@@ -20,7 +20,7 @@ SYSTEM = System(
     guard=guard,
     requires=Requirements(packages=("yaml",), ports=(PortKeyword("port", "PostgreSQL"), PortKeyword("rest_port", "Patroni"))),
     execution=Execution(stepwise=True, checked_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group, logs=lambda config: (config.file(BACKUP_LOG),)),
     failover=Failover(
         servers=lambda actual: (actual.pid, actual.postmaster),
         takes_over=True,

@@ -3,7 +3,7 @@
 from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
-from .config import KEYWORDS, parse
+from .config import KEYWORDS, LOG, parse
 from .plan import desired, guard, notes, plan
 
 SYSTEM = System(
@@ -18,6 +18,6 @@ SYSTEM = System(
     guard=guard,
     requires=Requirements(programs=(ProgramKeyword("pgbouncer", "pgbouncer", "pgbouncer"),), ports=(PortKeyword("port", "PgBouncer"),)),
     execution=Execution(stops_alone=True, checked_in_node=True),
-    reporting=Reporting(notes=notes),
+    reporting=Reporting(notes=notes, logs=lambda config: (config.file(LOG),)),
     failover=Failover(servers=lambda actual: (actual.pid,)),
 )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Reporting, Requirements, System
 
 from .client import apply, observe, parse_here
@@ -21,6 +23,6 @@ SYSTEM: System[Config, Actual, Desired] = System(
     guard=guard,
     requires=Requirements(ports=(PortKeyword("port", "PostgreSQL"),)),
     execution=Execution(stops_alone=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, logs=lambda config: (Path(config.log),)),
     failover=Failover(servers=lambda actual: (actual.postmaster,) if actual.postmaster else ()),
 )

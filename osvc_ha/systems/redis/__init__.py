@@ -8,6 +8,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.types import Companion, Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
+from .client.folders import list_logs
 from .client.witness import NEIGHBOURS
 from .config import KEYWORDS, Config, parse
 from .plan import desired, facts, guard, notes, plan
@@ -42,7 +43,7 @@ SYSTEM: System[Config, Actual, Desired] = System(
         ports=(PortKeyword("port", "redis-server", "password_file"), PortKeyword("sentinel_port", "Sentinel", "sentinel_password_file")),
     ),
     execution=Execution(checked_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group, logs=list_logs),
     failover=Failover(
         companions=_make_companions,
         servers=servers,

@@ -5,6 +5,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, 
 from .client import apply, observe
 from .config import KEYWORDS, parse
 from .plan import desired, facts, guard, notes, plan
+from .state import LOG
 
 SYSTEM = System(
     name="traefikd",
@@ -18,6 +19,6 @@ SYSTEM = System(
     guard=guard,
     requires=Requirements(programs=(ProgramKeyword("traefik", "traefik", option="version"),)),
     execution=Execution(stops_alone=True, checked_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, logs=lambda config: (config.file(LOG),)),
     failover=Failover(servers=lambda actual: (actual.pid,) if actual.pid else ()),
 )

@@ -22,6 +22,7 @@ for line in sys.stdin:
     print(engine_rules.has_lost_rules(Host()))
 """
 MAKE_RULES = "iptables -t nat -N DOCKER; iptables -t nat -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER"
+MAKE_FILTER = "iptables -N DOCKER; iptables -A FORWARD -j DOCKER"
 
 
 @pytest.mark.skipif(not shutil.which("iptables"), reason="iptables is not installed")
@@ -29,7 +30,9 @@ def test_flushed_rules_are_missed_only_by_an_engine_that_runs_and_makes_them(tmp
     """`iptables = false` is its owner's choice."""
     steps = {
         "true": "False",
-        f"echo $PPID >docker.pid; {MAKE_RULES}": "False",
+        f"echo $PPID >docker.pid; {MAKE_RULES}; {MAKE_FILTER}": "False",
+        "iptables -F": "True",
+        "iptables -A FORWARD -j DOCKER": "False",
         "iptables -t nat -F": "True",
         """echo '{"iptables": false}' >daemon.json""": "False",
     }

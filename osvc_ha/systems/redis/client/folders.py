@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -194,6 +194,11 @@ def server_directory(config: Config) -> Path:
 def sentinel_directory(config: Config) -> Path:
     """Return the Sentinel's own: it renames its file, which a bind mount or a read-only folder forbids (redis#12544)."""
     return Path(config.directory) / "sentinel"
+
+
+def list_logs(config: Config) -> Tuple[Path, ...]:
+    """Return the logs of redis-server and of the Sentinel."""
+    return server_directory(config) / "redis.log", sentinel_directory(config) / "sentinel.log"
 
 
 def disk(config: Config, host: Host) -> Disk:
