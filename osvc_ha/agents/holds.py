@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Optional
 
@@ -14,7 +12,7 @@ from osvc_ha.agents.jobs.process import DIRECTORY
 from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.agents.sockets import find_var_directory
 from osvc_ha.cluster.freezes import NODE
-from osvc_ha.cluster.types import HELD_AT
+from osvc_ha.cluster.types import HELD_AT, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError
@@ -23,9 +21,8 @@ from osvc_ha.planner.errors import ApplyError
 UNFIT = DIRECTORY / "unfit"
 # The year 2096. A rejoining agent copies the freezes that are younger than its file last_shutdown.
 NEVER = 4_000_000_000
-# Service -> how many threads of this process need the hold of its instance.
-_needed: Counter[str] = Counter()
-_turn = threading.Lock()
+# A lock for each instance that is being stopped. Another node may ask for the same stop, which is another process.
+LOCKS = DIRECTORY / "stopping"
 
 
 def locate_flag(key: str) -> Path:
@@ -97,30 +94,28 @@ def adopt_as_hold(path: str) -> None:
 
 
 def release_instance(path: str, agent: str, host: Host) -> None:
-    """Remove an instance's hold, unless a thread needs it. Agent 3 does not watch that file, so it is told."""
-    with _turn:
-        if not _needed[path] and is_held(path):
-            act_on_instance(path, "thaw_instance", agent, host)
+    """Remove an instance's hold, unless it is being stopped. Agent 3 does not watch that file, so it is told."""
+    with ExitStack() as turn:
+        try:
+            turn.enter_context(host.lock(LOCKS / short_name(path), 0))
+        except ApplyError:
+            return
+        _thaw_if_held(path, agent, host)
 
 
-@contextmanager
-def holding_instance(path: str, agent: str, host: Host) -> Iterator[None]:
-    """Keep an instance frozen during the context. The agent sees that at its next evaluation, which each of its actions has."""
-    with _turn:
-        _needed[path] += 1
-    try:
-        make_hold(path, host.now())
-        yield
-    finally:
-        with _turn:
-            _needed[path] -= 1
-        release_instance(path, agent, host)
+def _thaw_if_held(path: str, agent: str, host: Host) -> None:
+    if is_held(path):
+        act_on_instance(path, "thaw_instance", agent, host)
 
 
 def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
-    """Stop this node's instance. A bare stop would leave a freeze that looks like a person's."""
-    with holding_instance(path, agent, host):
+    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a freeze that looks like a person's."""
+    with host.lock(LOCKS / short_name(path), seconds):
+        make_hold(path, host.now())
         act_on_instance(path, "stop_instance", agent, host, seconds)
+        # The guard removes a hold that is left.
+        with suppress(ApplyError):
+            _thaw_if_held(path, agent, host)
 
 
 @answerable

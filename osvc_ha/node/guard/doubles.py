@@ -47,7 +47,7 @@ class Doubles:
             runners = list_runners(cluster.objects[path])
             sees = reports.get(node, Report()).sees
             if node == cluster.local:
-                self._stop_here(path, f"it runs on {' and '.join(runners)}")
+                self._stop_here(path, f"that runs on {' and '.join(runners)}")
             elif cluster.local not in runners and (sees is None or not sees.issuperset(runners)):
                 self._begin_asking(path, node, cluster.agent)
 

@@ -120,8 +120,8 @@ class Mending:
                     LOG.info("%s goes on, because no other node has started it", path)
                 elif fate is Fate.STOP:
                     runners = " and ".join(sorted(elsewhere.running))
-                    why = f"{runners} has taken it over" if runners else "another node may have run it meanwhile"
-                    state.stops.begin(path, duty, cluster.agent, backing.is_joined, why)
+                    why = f"{runners} has taken that over" if runners else "another node may have run that meanwhile"
+                    state.stops.begin(path, duty, cluster.agent, True, why)
 
     def _repeat_untold_stops(self) -> None:
         state = self._state

@@ -68,7 +68,7 @@ class Stops:
     def begin(self, path: str, duty: Duty, agent: str, is_told: bool, why: str) -> None:
         """Begin a stop, unless one is under way."""
         if not self.is_stopping(path):
-            LOG.warning("%s is stopped on this node, because %s", path, why)
+            LOG.warning("this node stops %s, because %s", path, why)
             thread = Thread(target=self._stop_or_reboot, args=(path, duty, agent), name=f"stop {path}", daemon=True)
             self._stops[path] = Stop(thread, self._host.monotonic(), is_told)
             thread.start()

@@ -32,10 +32,10 @@ ALERT_SECONDS = 0.2
 ALERT_FOR_SECONDS = 6.0
 LASTING_SECONDS = 0.5
 WHY = {
-    Standing.BACKED: "this node has a majority",
-    Standing.DOUBTFUL: "a peer hears a node that this one misses",
-    Standing.SILENT: "the agent's daemon has been silent for too long",
-    Standing.OUTVOTED: "this node has no majority",
+    Standing.BACKED: "it has a majority",
+    Standing.DOUBTFUL: "a peer may hear a node that it misses",
+    Standing.SILENT: "it has stalled, or its agent's daemon is silent",
+    Standing.OUTVOTED: "it has no majority",
 }
 
 
@@ -95,8 +95,8 @@ class Watch:
             backing = judge_backing(before, signs, terms)
             self._state.terms = terms
             self._state.backing = backing
-            if backing.standing is not before.standing and (before.is_lost or backing.is_lost):
-                LOG.warning("%s", WHY[backing.standing])
+            if before.is_lost and not backing.is_lost:
+                LOG.info("this node has a majority again")
             self._follow_person(backing)
             if not self._state.is_excused:
                 self._give_up_services(backing)
@@ -143,7 +143,7 @@ class Watch:
         for path in pausable:
             state.pauses.pause(path, duties[path])
         if new:
-            LOG.warning("another node may start these, so they are paused: %s", ", ".join(new))
+            LOG.warning("this node has paused %s, because %s", ", ".join(new), WHY[backing.standing])
         for path in due:
             if path not in pausable:
                 state.stops.begin(path, duties[path], state.record.agent, backing.is_joined, WHY[backing.standing])
