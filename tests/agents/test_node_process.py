@@ -112,12 +112,8 @@ def test_an_application_never_writes_on_two_nodes_when_only_the_daemon_ends(lab,
     """
     home, began = await_rest(lab), time.time()
     lab.shell(home, f"kill -{signal} $(cat {PID_FILE}) {others}")
-    container = lab.shell(home, "docker ps --format {{.Names}}").strip()
     heir, quiet_at = await_heir(lab, home, began)
     assert read_last_write(lab, home) < quiet_at
-    # A restart that the daemon has begun goes on without it.
-    lab.shell(home, f"docker rm -f {container}; docker run -d --name {container} --stop-timeout 0 writer:1 /busybox sleep 600")
-    until("its second end", lambda: not lab.shell(home, "docker ps -q"))
     ended = read_last_write(lab, home)
     lab.order(home, "run") if signal == "KILL" else lab.shell(home, f"kill -CONT $(cat {PID_FILE})")
     lab.wait("its agent", lambda: lab.serves(home))

@@ -31,9 +31,9 @@ def test_a_majority_comes_back_without_the_third_node(cluster):
     with writing(cluster) as writers:
         cluster.cut_power(*cluster.names)
         cluster.boot("n3")
-        cluster.wait("n3 notes its freeze", lambda: cluster.has_noted_freeze("n3"))
+        cluster.wait("n3 is held", lambda: cluster.is_held("n3"))
         code, document = cluster.status("n3")
-        assert code == 1 and "frozen by its agent" in document["reasons"][0]["why"]
+        assert code == 1 and "only 1 of 3 nodes" in document["reasons"][0]["why"]
         cluster.cut_power("n3")
         for name in ("n3", "n2"):
             cluster.boot(name)
@@ -58,9 +58,8 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
         assert cluster.frozen("n3") and durable_losses(writers) == []
         cluster.cut_power("n3")
         cluster.cut_power("n2")
-        cluster.wait("n1 crashes, because it is alone", lambda: not cluster.machines.running("n1"))
-        for name in ("n1", "n2"):
-            cluster.boot(name)
+        cluster.wait("n1 is held, because it is alone", lambda: cluster.is_held("n1"))
+        cluster.boot("n2")
         all_write(writers)
         cluster.boot("n3")
         cluster.wait("n3 has joined", lambda: "frozen by a person" in str(cluster.status("n1")))
@@ -72,7 +71,7 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
 
 @pytest.mark.only_on("3")
 def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
-    """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
+    """n1's VPN connects after its agent has given up waiting. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
 
     The configs keep their dates, which would undo the changes of later tests. test_config_dates.py has those.
     """
@@ -81,7 +80,7 @@ def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
         cluster.machines.run("n2", ["sh", "-c", FILL])
         cluster.cut_power(*cluster.names)
         cluster.boot("n1", plugged=False)
-        cluster.wait("n1 notes its freeze", lambda: cluster.has_noted_freeze("n1"))
+        cluster.wait("n1 is held", lambda: cluster.is_held("n1"))
         for name in ("n2", "n3"):
             cluster.boot(name)
         cluster.machines.plug("n1")

@@ -55,7 +55,7 @@ def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
         cluster.missed("n2", "n4")
         cluster.shut_down("n3")
         cluster.boot("n3")
-        cluster.wait("n3 notes its freeze", lambda: cluster.has_noted_freeze("n3"))
+        cluster.wait("n3 is held", lambda: cluster.is_held("n3"))
         cluster.follow("runbooks", "A lost majority")
         assert {system: one.lost() for system, one in writers.items()} == {system: [] for system in writers}
         assert len(cluster.shell("n3", "ls /var/backups/osvc_ha/*-cold-*.tar").split()) == 4

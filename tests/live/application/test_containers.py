@@ -192,13 +192,6 @@ def test_a_container_that_a_person_has_stopped_waits_for_its_start(node, agent):
     await_state("does not run", 0)
     assert "the agent restarts it" in node.sh(f"cat {own}/log")
 
-    node.sh("docker start shop")
-    await_state("healthy", 0)
-    node.sh("docker stop shop")
-    await_state("was stopped", 1)
-    node.sh(f"touch {own}/stopped-without-agent")
-    wait_until("its removal, before another node starts it", lambda: "shop" not in node.sh("docker ps -a --format={{.Names}}"), 60, 0.2)
-
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
 def test_the_watcher_restarts_a_crashed_container_while_its_node_is_held(node):

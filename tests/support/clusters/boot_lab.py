@@ -206,9 +206,9 @@ class BootLab(HaLab):
         """Has the node its agent's flag?"""
         return self.file(name, "/var/lib/opensvc/node/frozen").exists()
 
-    def has_noted_freeze(self, name: str) -> bool:
-        """Has its agent frozen it, and does the label say so on its disk?"""
-        return self.frozen(name) and "stays frozen" in self.machines.run(name, ["journalctl", "-b", "-t", "osvc_ha"]).out
+    def is_held(self, name: str) -> bool:
+        """Has its agent ended its rejoin, while osvc_ha keeps the node frozen?"""
+        return self.frozen(name) and "starts nothing" in self.osvc_ha(name, "status").out
 
     def wait(self, what: str, condition: Callable[[], bool]) -> None:
         """The agents' own timers need more patience than those of the other labs."""
