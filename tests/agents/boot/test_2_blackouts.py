@@ -71,7 +71,7 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
 
 @pytest.mark.only_on("3")
 def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
-    """n1's VPN connects after its agent has given up waiting. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
+    """n1's VPN connects after its agent's rejoin. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
 
     The configs keep their dates, which would undo the changes of later tests. test_config_dates.py has those.
     """
