@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from tests.support.clients.writers import Writers, undisturbed
+from tests.support.clients.writers import Writers, undisturbed, unhurt
 from tests.support.clusters.agreement import agree
-from tests.support.clusters.ha_lab import REDIS, HaLab
+from tests.support.clusters.ha_lab import REDIS, SERVICES, HaLab
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -25,6 +25,31 @@ def test_a_fourth_node_joins_and_leaves_under_load(serving: HaLab) -> None:
         writers.flowing(time.time())
     # Joining and leaving each reload HAProxy, whose old worker ends the one lasting connection of its node after hard_stop_after.
     undisturbed(writers, resets=2 * len(three))
+
+
+@pytest.mark.destructive
+@pytest.mark.only_on("3")
+def test_a_new_node_replaces_a_dead_one_and_nothing_stays_frozen(serving: HaLab, bench, request) -> None:
+    """Each change of the nodes restarts the heartbeats of the two that are the majority."""
+    request.addfinalizer(bench.clear)
+    serving.cut_power("n3")
+    serving.missed("n3")
+    serving.names = left = serving.others("n3")
+    with Writers(serving.machines, *left) as writers:
+        serving.order("n1", "forget_node", nodes=" ".join(left))
+        serving.wait("n2 has forgotten n3", lambda: "n3" not in serving.cluster("n2").nodes)
+        serving.join("n4")
+        agree(serving, seconds=120)
+        serving.wait("nothing is frozen", lambda: not _is_anything_frozen(serving))
+        writers.flowing(time.time())
+    unhurt(writers)
+    assert serving.alive() == ("n1", "n2", "n4")
+
+
+def _is_anything_frozen(lab: HaLab) -> bool:
+    cluster = lab.cluster("n1")
+    instances = [instance for path in SERVICES for instance in cluster.object(path).instances.values()]
+    return any(one.frozen for one in (*cluster.nodes.values(), *instances))
 
 
 @pytest.mark.destructive
