@@ -60,6 +60,8 @@ class Pulse:
     def check(self, elapsed: float, timeout: float, closely: bool) -> Signs:
         """Return the daemon's signs. timeout: the heartbeat's. closely: nothing that was read earlier will do."""
         earlier = self._pid
+        # A new daemon's first answer ends the announcement, which has still covered the time up to that answer.
+        was_announced = self.is_announced
         hearing = self._ask_daemon(timeout, closely)
         is_alive = hearing is not None or self._has_worked() or self._pid != earlier
         if is_alive and self._begun_at is not None:
@@ -67,7 +69,7 @@ class Pulse:
         if hearing is None:
             is_beating = is_alive and self._state not in (*NOT_BEATING, *ANNOUNCING)
             return Signs(elapsed, is_alive=is_beating, is_announced=self.is_announced)
-        return Signs(elapsed, hearing.words, is_alive=True, is_announced=self.is_announced, votes=hearing.votes)
+        return Signs(elapsed, hearing.words, is_alive=True, is_announced=was_announced or self.is_announced, votes=hearing.votes)
 
     def _has_worked(self) -> bool:
         before = self._work
