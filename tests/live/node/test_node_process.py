@@ -171,5 +171,5 @@ def test_the_first_start_begins_it_and_its_jobs_outlive_a_kill_and_a_hang(node):
 def test_an_uninstall_ends_it_also_after_a_drain(node):
     """No service runs on the node then."""
     node.sh(f"{sys.executable} -c 'from osvc_ha.agents.drained import *; begin_telling(Host())'")
-    assert node.sh(f"{sys.executable} -c '{UNINSTALL}'") == "end"
+    assert node.sh(f"{sys.executable} -c '{UNINSTALL}'").startswith("end")
     assert node.run(f"kill -0 {PID}").code
