@@ -52,10 +52,7 @@ class Node:
         """Switch it on; ``await_ready`` waits for it. Its disk is as it was."""
         if self.alive:
             raise ApplyError(f"{self.name}: is already running")
-        self._ready.clear()
-        # A kernel finds no socket of its own name to bind to, and would have no network.
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._directory / f"{self.name}.me")
+        self.expect_boot()
         try:
             with open(self._log, "ab") as sink:
                 self._child = subprocess.Popen(
@@ -71,6 +68,13 @@ class Node:
             raise ApplyError(f"{self.name}: {self._argv[0]}: {error.strerror}; install user-mode-linux") from error
         self._process = Process(self.name, self._child.pid, self._log, self._child)
         threading.Thread(target=self._listen, args=(self._child,), daemon=True).start()
+
+    def expect_boot(self) -> None:
+        """Prepare the next boot, also one that the running kernel makes by itself. ``await_ready`` then waits for that one."""
+        self._ready.clear()
+        # A kernel finds no socket of its own name to bind to, and would have no network.
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self._directory / f"{self.name}.me")
 
     def await_ready(self, seconds: float = BOOT_SECONDS) -> None:
         """Wait until it takes commands. ApplyError with the kernel's last words when it does not."""

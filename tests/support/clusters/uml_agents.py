@@ -106,6 +106,8 @@ class AgentLab(Lab):
             "/etc/opensvc/node.conf": NODE_CONF.format(address=guest.addresses(self.names)[name]),
             "/etc/drbd.d/global_common.conf": COMMON % ("" if self._default_timers else QUICK_DRBD),
             "/usr/bin/ssh": SSH,
+            # As in the kernels of Debian's servers, whose watchdog can be switched off.
+            "/etc/modprobe.d/softdog.conf": "options softdog nowayout=0\n",
         }
         for path, text in {**contents.files, **own}.items():
             _put(root, path).write_text(text)
@@ -116,12 +118,12 @@ class AgentLab(Lab):
         return {"hosts": known["hosts"], "remote": known["remote"], "furnish": FURNISH, "mounts": mounts}
 
     def more(self, name: str) -> list[str]:
-        """The disk of its root."""
+        """The disk of its root. The built-in watchdog needs a helper on this machine, so it leaves /dev/watchdog to softdog."""
         disk = self.directory / f"{name}.root"
         with open(disk, "wb") as made:
             made.truncate(ROOT_MB * 1024 * 1024)
         subprocess.run(["mkfs.ext4", "-q", "-F", "-m", "0", str(disk)], check=True)
-        return [f"ubd1={disk}", "root_disk=/dev/ubdb"]
+        return [f"ubd1={disk}", "root_disk=/dev/ubdb", "initcall_blacklist=harddog_miscdev_init"]
 
     def start_daemons(self, name: str) -> None:
         """The stand-in for sshd, and the agent."""
