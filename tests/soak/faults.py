@@ -6,10 +6,11 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from osvc_ha.host import Host
 from tests.soak.client import ask_project
 from tests.soak.runs import Wake
 from tests.soak.stage import Stage
-from tests.support.clusters.held_lab import NODES, OUTSIDE
+from tests.support.clusters.held_lab import NODES, OUTSIDE, LabError
 
 DAEMON = "$(cat /var/lib/opensvc/osvcd.pid)"
 # On the disk itself: a node's root is an overlay.
@@ -108,7 +109,9 @@ def fill_disk(stage: Stage, node: str, seconds: int) -> float:
             stage.lab.run(node, f"fallocate --length 1T {FILLER}")
             time.sleep(1)
     finally:
-        stage.lab.shell(node, f"rm -f {FILLER}")
+        # The node may be rebooting.
+        if not Host().wait(lambda: stage.lab.run(node, f"rm -f {FILLER}").returncode == 0, 120, 1):
+            raise LabError(f"{node}: {FILLER} cannot be removed")
     return time.monotonic()
 
 

@@ -6,6 +6,9 @@ from typing import NamedTuple, Optional
 
 from tests.soak.runs import Overlap
 
+# A crash loop has many more.
+MOST_CHANGES = 8
+
 
 class Outcome(NamedTuple):
     """All moments are of one clock. healthy: None if the cluster has not healed, and then ``trouble`` says why. lost: by store."""
@@ -38,11 +41,17 @@ def describe_outcome(outcome: Outcome) -> str:
     if outcome.healthy is not None:
         served = max([outcome.ended, *(ended for _, ended in outcome.gaps)])
         parts.append(f"served after {served - outcome.ended:.0f} s, healthy after {outcome.healthy - outcome.ended:.0f} s")
-    parts.append(", ".join(outcome.changes) or "no start or stop")
+    parts.append(_describe_changes(outcome.changes))
     parts.append(f"reboots: {' '.join(outcome.rebooted) or 'none'}")
     parts.append(f"lost: {', '.join(f'{store} {count}' for store, count in outcome.lost.items()) or 'not read'}")
     parts.append(f"twice: {', '.join(_describe_overlap(one, outcome.began) for one in outcome.overlaps) or 'never'}")
     return " | ".join(parts)
+
+
+def _describe_changes(changes: list[str]) -> str:
+    if len(changes) > MOST_CHANGES:
+        changes = [*changes[:2], f"{len(changes) - 4} more", *changes[-2:]]
+    return ", ".join(changes) or "no start or stop"
 
 
 def _describe_overlap(overlap: Overlap, since: float) -> str:
