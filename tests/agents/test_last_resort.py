@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
+from contextlib import suppress
 
 import pytest
 
+from osvc_ha.planner.errors import ApplyError
 from tests.support.clusters.agent_lab import OSVC_HA, Agent
 from tests.support.clusters.uml_agents import AgentLab
 from tests.support.runner.levels import why_not
@@ -63,7 +64,9 @@ def lab(cluster: AgentLab) -> Iterator[AgentLab]:
         node.must("sync")
     yield cluster
     for name, node in cluster.nodes.items():
-        print(name, read_console(cluster, name), node.run(LOGS).out, sep="\n")
+        print(name, read_console(cluster, name), sep="\n")
+        with suppress(ApplyError):
+            print(node.run(LOGS).out)
 
 
 def read_console(lab: AgentLab, name: str) -> str:
@@ -103,7 +106,6 @@ def test_a_hung_stop_ends_in_a_reboot_and_the_node_returns(lab: AgentLab) -> Non
     node.must("touch /run/hang")
     node.expect_boot()
     lab.cut(name)
-    began = time.monotonic()
 
     def has_moved() -> bool:
         return any((other.shared / "work").exists() for other in lab.nodes.values() if other is not node)
@@ -111,9 +113,9 @@ def test_a_hung_stop_ends_in_a_reboot_and_the_node_returns(lab: AgentLab) -> Non
     lab.until("the service on another node", has_moved, bool, SECONDS)
     work = (node.shared / "work").read_text()
     node.await_ready(SECONDS)
-    print(f"{name} is up again {time.monotonic() - began:.0f} s after the cut")
     assert (node.shared / "hung").exists()
     assert "reboot: Restarting system" in read_console(lab, name)
+    assert "softdog: Initiating" not in read_console(lab, name)
     lab.heal()
     await_return(lab, name)
     assert list_runners(lab, name) == list_runners(lab, peer) != [name]

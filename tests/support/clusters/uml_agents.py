@@ -58,6 +58,9 @@ common {
   net { %s connect-int 1; }
 }
 """
+# The watchdog can be switched off, as in the kernels of Debian's servers. With a command it reboots from a thread. Without one it does
+# so from its timer's interrupt, at which User-Mode Linux may hang.
+SOFTDOG = "options softdog nowayout=0 soft_reboot_cmd=watchdog\n"
 SSH = """#!/bin/sh
 while [ "$1" = -o ]; do shift 2; done
 # The stand-in carries no standard input, where a request is.
@@ -106,8 +109,7 @@ class AgentLab(Lab):
             "/etc/opensvc/node.conf": NODE_CONF.format(address=guest.addresses(self.names)[name]),
             "/etc/drbd.d/global_common.conf": COMMON % ("" if self._default_timers else QUICK_DRBD),
             "/usr/bin/ssh": SSH,
-            # As in the kernels of Debian's servers, whose watchdog can be switched off.
-            "/etc/modprobe.d/softdog.conf": "options softdog nowayout=0\n",
+            "/etc/modprobe.d/softdog.conf": SOFTDOG,
         }
         for path, text in {**contents.files, **own}.items():
             _put(root, path).write_text(text)
