@@ -179,10 +179,10 @@ def _measure_unreached(backers: Collection[str], signs: Signs, terms: Terms) -> 
 
 
 def _may_miss_living_node(words: Mapping[str, Word], terms: Terms) -> bool:
-    """Does a peer hear a node that this one misses? One that rejoins cannot tell yet."""
+    """Does a peer hear a node that this one misses? A peer whose daemon is away or rejoins cannot tell, and may back that node too."""
     missed = set(terms.nodes) - words.keys()
-    peers = [word for word in words.values() if word.is_beating]
-    return bool(missed) and any(word.state in (*NOT_BEATING, REJOIN) or missed & set(word.hears or ()) for word in peers)
+    is_unknown = any(not word.is_beating or word.state in (*NOT_BEATING, REJOIN, *ANNOUNCING) for word in words.values())
+    return bool(missed) and (is_unknown or any(missed & set(word.hears or ()) for word in words.values()))
 
 
 def needs_hold(backing: Backing) -> bool:

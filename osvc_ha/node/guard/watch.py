@@ -103,10 +103,8 @@ class Watch:
                 self._try_holding(backing, signs, terms)
         if is_steady(backing, terms) and not is_steady(before, terms):
             self._state.wake_mending()
-        if any(duty.runs_here and duty.rivals for duty in record.duties.values()):
-            self._watchdog.feed()
-        else:
-            self._watchdog.switch_off()
+        # Also on a standby: without its guard it would start services in a split, and some kernels cannot switch the watchdog off.
+        self._watchdog.feed()
 
     def _read_signs(self, terms: Terms) -> Signs:
         asked = self._host.monotonic()

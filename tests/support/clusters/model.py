@@ -111,7 +111,8 @@ def run_guard(machine, deaf):
         words = {peer: Word(beat.state, beat.hears, age < TIMEOUT) for peer, beat, age in machine.known}
         words[machine.name] = Word(machine.daemon)
     elapsed = 1 + machine.stalled
-    signs = Signs(elapsed, words, bool(machine.daemon), machine.is_announced, dict(machine.unanswered), deaf)
+    unanswered = {**dict.fromkeys(NAMES, 0), **dict(machine.unanswered)}
+    signs = Signs(elapsed, words, bool(machine.daemon), machine.is_announced, unanswered, deaf)
     backing = majority.judge_backing(machine.backing, signs, terms)
     service = machine.service
     duty = Duty(service == "up", tuple(set(NAMES) - {machine.name}), may_pause=True, keeps_data=True)
@@ -121,10 +122,11 @@ def run_guard(machine, deaf):
         elsewhere = look_elsewhere(machine.name, machine.start, machine.known)
         service = {Fate.WAIT: "paused", Fate.RESUME: "up", Fate.STOP: "down"}[fencing.choose_fate(duty, elsewhere, backing, terms)]
     is_held = majority.needs_hold(backing) or (machine.is_held and not majority.may_release(backing, terms))
+    is_announced = machine.is_announced and not machine.daemon
     # Longer times change no decision, so the states stay few.
     longest = {Standing.BACKED: READY, Standing.DOUBTFUL: BLIND_SECONDS if service == "paused" else 1}.get(backing.standing, 0)
     backing = backing._replace(lasted=min(backing.lasted, longest), unheard=min(backing.unheard, terms.patience))
-    return machine._replace(backing=backing, service=service, is_held=is_held, stalled=0)
+    return machine._replace(backing=backing, service=service, is_held=is_held, stalled=0, is_announced=is_announced)
 
 
 def run_agent(machine, beats):
@@ -238,9 +240,7 @@ def begin_fault(world, fault):
 def end_fault(world, fault):
     """A daemon starts behind a hold."""
     machines = tuple(
-        one._replace(daemon="rejoin", is_announced=False, is_held=True)
-        if fault in {(kind, one.name) for kind in ("kill", "stop", "power")}
-        else one
+        one._replace(daemon="rejoin", is_held=True) if fault in {(kind, one.name) for kind in ("kill", "stop", "power")} else one
         for one in world.machines
     )
     return World(machines, world.faults - {fault})

@@ -1,4 +1,4 @@
-"""Never two writers, never one on old data, and always one after the faults have ended. long/ has every pair of faults."""
+"""Never two writers, never one on old data, and always one after the faults have ended. long/ has more."""
 
 import pytest
 
@@ -11,18 +11,21 @@ def test_one_fault_of_any_length():
     assert model.explore(model.NAMES, 1, (*model.FAULTS, *model.ONE_WAY)) > 1000
 
 
-@pytest.mark.parametrize(
-    "faults",
-    [
-        [("cut", "n1"), ("kill", "n1"), ("stop", "n1")],
-        [("link", "n1", "n2"), ("kill", "n3"), ("stall", "n1")],
-        [("power", "n3"), ("stall", "n2"), ("apart",)],
-    ],
-    ids=str,
-)
-def test_two_faults_in_every_order(faults):
-    """These are the pairs that the rule has its special cases for."""
-    assert model.explore(["n1"], 2, faults) > 500
+def test_any_two_faults_in_every_order():
+    """Each begins and ends in every second."""
+    assert model.explore(["n1"], 2) > 10_000
+
+
+@pytest.mark.parametrize("off", [(), (("power", "n3"),)], ids=["three nodes", "one is off"])
+@pytest.mark.parametrize("name", ["n1", "n2"])
+def test_a_restart_of_a_daemon_pauses_nothing(name, off):
+    """It takes longer than a killed daemon may be away."""
+    world = model.make_calm_world("n1")
+    wait = [("wait", None)]
+    restart = [("begin", ("stop", name)), *wait * 2, ("end", ("stop", name))]
+    for move in (*(("begin", fault) for fault in off), *wait * 8, *restart, *wait * 8):
+        world = model.make_move(world, move)
+        assert [one.name for one in world.writers] == ["n1"], move
 
 
 def test_many_faults_at_random():

@@ -5,9 +5,9 @@ import pytest
 from tests.support.clusters import model
 
 
-@pytest.mark.parametrize("owner", model.NAMES)
+@pytest.mark.parametrize("owner", model.NAMES[1:])
 def test_any_two_faults_in_every_order(owner):
-    """Each begins and ends in every second."""
+    """The service begins on a node that the agents do not prefer."""
     assert model.explore([owner], 2) > 10_000
 
 
