@@ -182,6 +182,8 @@ def test_the_follower_dies_before_a_step(settled, writer, step_name):
         settled.reconcile("n1", Verb.TAKEOVER)
         load.progress()
         settled.reconcile("n1", Verb.START)
+        # A Sentinel's TILT after a stall lasts as long as the next wait.
+        settled.awake()
         settled.eventually(settled.healed, 30)
     assert load.lost() == set()
 
