@@ -4,7 +4,8 @@ The other nodes start a failover service when they have not heard its node for t
 They cannot tell a dead node from a broken cable or a dead daemon. So its own node has to give the service up by then:
 
 - OUTVOTED. Heartbeats go both ways, so this node's daemon misses its peers within one interval of their missing it. The ready period is
-  longer than that. A peer backs this node only if each hears the other.
+  longer than that, and than the 1.7 s for which agent 3 then sleeps before it sees a freeze. A peer backs this node only if each hears
+  the other.
 - SILENT. A daemon that has ended or hangs tells nothing, so the time is counted here: from the last moment at which it was alive while
   a majority answered our probes. Both are needed, because the cable may have gone shortly before the daemon. A daemon that has announced
   its stop has the peers' patience, for as long as a majority of their daemons has run without a break. A new one knows of no announcement.

@@ -156,7 +156,7 @@ def test_a_person_can_let_a_lone_node_go_on(lab):
     for node in lab.others(home):
         lab.cut_power(node)
     lab.missed(*lab.others(home))
-    until("the stop", lambda: is_held(lab, home) and not find_running(lab), 60)
+    until("the stop, and a status that shows the hold", lambda: not find_running(lab) and lab.cluster(home).node(home).frozen, 60)
     lab.order(home, "thaw_node")
     until("its start", lambda: find_running(lab) == [home], 60)
     assert not is_held(lab, home)
