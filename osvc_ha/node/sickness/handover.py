@@ -55,15 +55,20 @@ class Giver:
         """Work until the node process ends."""
         changed = self._checkup.changed
         self._hosting.ended.then(changed.set)
-        while not self._hosting.ended.is_set():
-            changed.clear()
-            condition = self._checkup.condition
-            is_busy = False
-            if not condition.is_sick:
-                self._end_sickness()
-            elif condition.faults:
-                is_busy = self.hand_over(condition.faults)
-            changed.wait(ROUND_SECONDS if is_busy else RESTING_SECONDS)
+        with self._hosting.feed.waking(changed.set, Cluster.alive):
+            while not self._hosting.ended.is_set():
+                changed.clear()
+                condition = self._checkup.condition
+                has_failed = False
+                if not condition.is_sick:
+                    self._end_sickness()
+                elif condition.faults:
+                    has_failed = not self._attempt("the handover", partial(self._hand_over, condition.faults))
+                changed.wait(ROUND_SECONDS if has_failed or self._is_busy() else RESTING_SECONDS)
+
+    def _is_busy(self) -> bool:
+        now = self._host.monotonic()
+        return bool(self._ordered_at) or any(now - tries.last_at < RESTING_SECONDS for tries in self._tries.values())
 
     def _end_sickness(self) -> None:
         self._host.remove(holds.UNFIT)
@@ -71,8 +76,7 @@ class Giver:
         self._ordered_at.clear()
         self._said.clear()
 
-    def hand_over(self, faults: Sequence[Fault]) -> bool:
-        """Do one round, and return whether the next one should follow soon."""
+    def _hand_over(self, faults: Sequence[Fault]) -> None:
         healthy = self._list_healthy_peers(self._hosting.feed.read_settled())
         cluster = self._hosting.feed.read()
         handover = plan_handover(cluster, faults, healthy, holds.is_frozen(NODE) and not holds.is_held(NODE))
@@ -82,11 +86,11 @@ class Giver:
         stuck = find_stuck_service(cluster, faults, {path: now - at for path, at in self._ordered_at.items()})
         if stuck and handover.holds:
             reboot_now(f"{faults[0].why}, and {stuck} cannot be stopped", self._host)
-        work = {path: partial(self._move_service, path, heir) for path, heir in handover.moves.items()}
-        work.update({path: partial(self._move_leader, path, heirs, cluster) for path, heirs in handover.heirs.items()})
+        # The leaders come first, because the applications wait for them.
+        work = {path: partial(self._move_leader, path, heirs, cluster) for path, heirs in handover.heirs.items()}
+        work.update({path: partial(self._move_service, path, heir) for path, heir in handover.moves.items()})
         due = [path for path in work if self._is_due(path)]
         of_each(lambda path: self._attempt(path, work[path]), due, AT_ONCE)
-        return bool(self._ordered_at) or any(now - tries.last_at < RESTING_SECONDS for tries in self._tries.values())
 
     def _list_healthy_peers(self, cluster: Cluster) -> List[str]:
         """Ask the peers. One that does not answer, as one of an earlier release, gets nothing."""

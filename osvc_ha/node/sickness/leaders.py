@@ -15,6 +15,7 @@ from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one, reconcile
 from osvc_ha.planner.types import Followed, Plan, Step, Verb
 from osvc_ha.plugins.operations import operations_of
+from osvc_ha.plugins.terminal.service import evaluate_quickly
 
 LOG = logging.getLogger("osvc_ha.sickness")
 
@@ -22,7 +23,7 @@ LOG = logging.getLogger("osvc_ha.sickness")
 def list_stores(path: str, cluster: Cluster, evaluated: Evaluated, host: Host) -> Tuple[Followed, ...]:
     """Return those resources of a service that have a leader to move. etcd elects another within a second or two by itself."""
     rids = [rid for rid, name in list_resources(cluster.object(path).config).items() if operations_of(name).switchover]
-    return Siblings(path, rids, evaluated, host)(cluster)
+    return Siblings(path, rids, evaluate_quickly(cluster, evaluated), host)(cluster)
 
 
 def give_role_away(store: Followed, heirs: Sequence[str], cluster: Cluster, can_write: Callable[[], bool], host: Host) -> bool:

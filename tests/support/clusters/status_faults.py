@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.node.sickness.checkup import RULES_COPY
 from tests.support.calls.pasted import NODES
 
 LIMIT_SECONDS = 15.0
@@ -72,8 +73,9 @@ def freeze_standby(lab, project):
 
 @contextmanager
 def flush_rules(lab, project):
+    """Without its copy the node cannot restore them."""
     standby = find_nodes(lab, project, project.plain)[-1]
-    lab.shell(standby, "nft flush ruleset")
+    lab.shell(standby, f"nft flush ruleset; rm -f {RULES_COPY}")
     yield "Docker's firewall rules are gone"
     lab.shell(standby, "systemctl restart docker")
 
