@@ -21,6 +21,9 @@ from osvc_ha.planner.errors import ApplyError
 UNFIT = DIRECTORY / "unfit"
 # The year 2096. A rejoining agent copies the freezes that are younger than its file last_shutdown.
 NEVER = 4_000_000_000
+# With this option of the kernel, a person tells both agents to start frozen.
+BOOT_FROZEN = "osvc.freeze"
+KERNEL_OPTIONS = Path("/proc/cmdline")
 # A lock for each instance that is being stopped. Another node may ask for the same stop, which is another process.
 LOCKS = DIRECTORY / "stopping"
 
@@ -144,6 +147,8 @@ def hold_for_rejoin(host: Host) -> None:
     with suppress(FileNotFoundError):
         since = min(since, mark.stat().st_mtime)
     make_hold(NODE, since)
+    if BOOT_FROZEN in (host.read(KERNEL_OPTIONS) or "").split() and is_held(NODE):
+        give_to_person(NODE)
     try:
         mark.touch()
         os.utime(mark, (NEVER, NEVER))

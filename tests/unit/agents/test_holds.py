@@ -1,0 +1,59 @@
+"""osvc_ha's own freezes, on the files that both agents read."""
+
+import os
+
+import pytest
+
+from osvc_ha.agents import holds
+from osvc_ha.cluster.freezes import NODE
+from osvc_ha.host import Host
+
+PATH = "prod/svc/shop"
+
+
+@pytest.fixture
+def var(tmp_path, monkeypatch):
+    """The state of an agent that has run once."""
+    (tmp_path / "var/lsnr").mkdir(parents=True)
+    (tmp_path / "var/node").mkdir()
+    (tmp_path / "cmdline").write_text("ro quiet\n")
+    monkeypatch.setenv("OSVC_ROOT_PATH", str(tmp_path))
+    monkeypatch.setattr(holds, "KERNEL_OPTIONS", tmp_path / "cmdline")
+    return tmp_path / "var"
+
+
+def test_a_starting_agent_finds_its_node_frozen_and_no_freeze_of_a_peer_new(var):
+    """The hold remembers since when the node was away, also over a second start."""
+    (var / "last_shutdown").touch()
+    os.utime(var / "last_shutdown", (5000, 5000))
+    for _ in range(2):
+        holds.hold_for_rejoin(Host())
+        assert holds.find_held_since(NODE) == 5000 and os.listdir(var / "node") == ["frozen"]
+        assert (var / "last_shutdown").stat().st_mtime > Host().now()
+    holds.release_node(Host())
+    assert not holds.is_frozen(NODE) and (var / "last_shutdown").stat().st_mtime <= Host().now()
+
+
+@pytest.mark.parametrize("how", ["om node freeze", "the kernel's option"])
+def test_a_freeze_by_a_person_never_becomes_a_hold(var, how):
+    """So nothing removes it."""
+    if how == "om node freeze":
+        (var / "node/frozen").touch()
+    else:
+        holds.KERNEL_OPTIONS.write_text("ro osvc.freeze\n")
+    holds.hold_for_rejoin(Host())
+    holds.release_node(Host())
+    assert holds.is_frozen(NODE) and not holds.is_held(NODE)
+
+
+@pytest.mark.parametrize(("names", "is_new"), [(("frozen", "status.json"), True), (("status.json", "frozen", "last_start"), False)])
+def test_only_the_first_file_of_an_instance_is_the_freeze_of_its_creation(var, names, is_new):
+    """A person can only freeze an instance that exists."""
+    folder = var / "namespaces" / PATH
+    folder.mkdir(parents=True)
+    for name in names:
+        (folder / name).touch()
+        # The kernel's times of files have steps of some milliseconds.
+        made = (folder / name).stat().st_mtime_ns
+        assert Host().wait(lambda made=made: (var / "clock").touch() or (var / "clock").stat().st_mtime_ns > made, 5)
+    assert holds.is_from_creation(PATH, Host()) == is_new
