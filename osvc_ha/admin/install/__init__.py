@@ -92,8 +92,8 @@ def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
         todo = (*files, *reported)
     else:
         _take_steps(todo, node, report)
-    if files:
-        # pip syncs nothing, and a hook that a power cut has emptied would leave the cluster frozen.
+    if any(step.do == "label" for step in todo) or files:
+        # pip syncs nothing, and a program that a power cut has emptied would leave this node frozen. A new version changes only the label.
         os.sync()
     after = replace(client.observe(node.places, node.om, node.host), drivers=actual.drivers)
     left = plan(after, wanted, node.places)

@@ -153,8 +153,8 @@ class Watch:
             if word and word.state in ("init", REJOIN) and not self._was_frozen:
                 holds.hold_for_rejoin(self._host)
             elif not self._was_frozen and (needs_hold(backing) or holds.UNFIT.exists()):
-                LOG.warning("this node starts nothing, because %s", self._host.read(holds.UNFIT) or WHY[backing.standing])
                 holds.make_hold(NODE, self._host.now() - backing.unheard)
+                LOG.warning("this node starts nothing, because %s", self._host.read(holds.UNFIT) or WHY[backing.standing])
             self._was_frozen = holds.is_frozen(NODE)
             self._failure = None
         except HaError as error:
