@@ -82,5 +82,7 @@ def test_a_member_comes_back_and_one_that_a_person_has_frozen_does_not(installed
         service.await_tries(node, 3)
         service.file(node, "broken2").unlink()
     installed.wait("two members", lambda: service.list_whole() == ["n1", "n2"])
+    # Agent 2.1 refuses the purge during a start.
+    installed.wait("the end of their starts", lambda: installed.placed(service.path) == installed.names)
     assert installed.cluster("n3").object(service.path).instances["n3"].frozen
     installed.order("n1", "purge", seconds=90.0, path=service.path)
