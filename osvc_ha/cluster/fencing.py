@@ -154,6 +154,10 @@ def look_elsewhere(service: Object, cluster: Cluster, reports: Reports) -> Elsew
     others = [other for other in cluster.other_instances(service.path) if other.node in cluster.nodes]
     starts = {node: reports.get(node, Report()).starts.get(service.path) for node in service.scope}
     own = starts.get(cluster.local)
+    here = service.instances.get(cluster.local)
+    if own is not None and here and here.state == "starting":
+        # The agent reports a start only at its end.
+        own = reports[cluster.local].changes.get(service.path, own)
     was_started: Optional[bool] = None
     if own is not None and any(start is not None and start > own for start in starts.values()):
         was_started = True

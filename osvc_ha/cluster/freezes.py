@@ -15,8 +15,6 @@ from osvc_ha.cluster.types import HELD_AT, Cluster, Object
 NODE = ""
 # A node of the last release has this label while its agent's own freeze lasts.
 REJOIN_LABEL = "osvc_ha_rejoin_freeze"
-# The event of agent 2.1 at the loss of a peer.
-PEER_LOST = "forget_peer"
 
 
 class Flag(NamedTuple):

@@ -122,6 +122,13 @@ def test_the_last_starts_tell_whether_a_service_has_run_elsewhere(starts, was_st
     assert look_elsewhere(SHOP, cluster_of(SHOP), reports).was_started is was_started
 
 
+def test_a_start_that_is_under_way_counts_from_its_beginning():
+    """It has taken the service over from the node that started it last."""
+    starting = replace(SHOP, instances={**SHOP.instances, "n1": Instance("n1", "down", state="starting")})
+    reports = {"n1": Report(starts={PATH: 1}, changes={PATH: 9}), "n2": Report(starts={PATH: 5}), "n3": Report(starts={PATH: 0})}
+    assert look_elsewhere(starting, cluster_of(starting), reports).was_started is False
+
+
 def test_of_two_runs_the_earlier_one_is_stopped():
     """Unless a person has frozen it, or one of them is on its way out."""
     twice = replace(SHOP, instances={**SHOP.instances, "n3": Instance("n3", "up")})
