@@ -9,7 +9,7 @@ from functools import partial
 from typing import Dict, List, NamedTuple
 
 from osvc_ha.agents import holds
-from osvc_ha.agents.failures import clear_failure
+from osvc_ha.agents.failures import clear_failure, give_way
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.cluster.freezes import NODE
@@ -88,7 +88,7 @@ class Giver:
             reboot_now(f"{faults[0].why}, and {stuck} cannot be stopped", self._host)
         # The leaders come first, because the applications wait for them.
         work = {path: partial(self._move_leader, path, heirs, cluster) for path, heirs in handover.heirs.items()}
-        work.update({path: partial(self._move_service, path, heir) for path, heir in handover.moves.items()})
+        work.update({path: partial(self._move_service, path, heir, cluster) for path, heir in handover.moves.items()})
         due = [path for path in work if self._is_due(path)]
         of_each(lambda path: self._attempt(path, work[path]), due, AT_ONCE)
 
@@ -109,11 +109,16 @@ class Giver:
         elif not holds.UNFIT.exists():
             self._host.replace(holds.UNFIT, faults[0].why.partition(" (")[0], 0o644)
 
-    def _move_service(self, path: str, heir: str) -> None:
+    def _move_service(self, path: str, heir: str, cluster: Cluster) -> None:
         self._note_try(path)
         self._ordered_at.setdefault(path, self._host.monotonic())
         # Agent 3 calls a stop failed when it cannot write its status file.
         clear_failure(path, self._host)
+        if any(instance.frozen for instance in cluster.other_instances(path)):
+            # A switch would thaw what a person has frozen.
+            LOG.warning("%s moves to a node where it is not frozen", path)
+            give_way(path, self._host)
+            return
         if refusal := order_switch(path, heir, self._host):
             raise ApplyError(f"the agent refuses its move to {heir}: {refusal}")
         LOG.warning("%s moves to %s", path, heir)
