@@ -57,12 +57,12 @@ class Pulse:
         has_stalled = self._begun_at is not None and self._host.monotonic() - self._begun_at >= LEAST_SECONDS
         return self._announcer is not None and not has_stalled
 
-    def check(self, elapsed: float, timeout: float, closely: bool) -> Signs:
-        """Return the daemon's signs. timeout: the heartbeat's. closely: nothing that was read earlier will do."""
+    def check(self, elapsed: float, timeout: float, closely: bool, seconds: float = ASK_SECONDS) -> Signs:
+        """Return the daemon's signs. timeout: the heartbeat's. closely: nothing that was read earlier will do. seconds: for its answer."""
         earlier = self._pid
         # A new daemon's first answer ends the announcement, which has still covered the time up to that answer.
         was_announced = self.is_announced
-        hearing = self._ask_daemon(timeout, closely)
+        hearing = self._ask_daemon(timeout, closely, seconds)
         is_alive = hearing is not None or self._has_worked() or self._pid != earlier
         if is_alive and self._begun_at is not None:
             self._begun_at = self._host.monotonic()
@@ -76,13 +76,13 @@ class Pulse:
         self._work = processes.read_ticks(self._pid, self._host)
         return bool(self._work) and self._work[:1] == before[:1] and self._work != before
 
-    def _ask_daemon(self, timeout: float, closely: bool) -> Optional[Hearing]:
+    def _ask_daemon(self, timeout: float, closely: bool, seconds: float) -> Optional[Hearing]:
         try:
             agent = find_agent()
             # A new daemon listens before it answers, and while the last one is still ending.
             if not self._pid or not self._host.alive(self._pid) or self._announcer is not None:
                 self._note_daemon(_find_listener(agent.socket))
-            hearing = self._read_hearing(agent, timeout, closely)
+            hearing = self._read_hearing(agent, timeout, closely, seconds)
         except (HaError, OSError):
             return None
         self._work = processes.read_ticks(self._pid, self._host)
@@ -106,15 +106,15 @@ class Pulse:
             self._state = "init"
         self._pid = pid
 
-    def _read_hearing(self, agent: AgentSocket, timeout: float, closely: bool) -> Hearing:
+    def _read_hearing(self, agent: AgentSocket, timeout: float, closely: bool, seconds: float) -> Hearing:
         if agent.agent == "2.1":
-            return self._hearsay.complete(ask_hearing(agent, timeout, self._host, ASK_SECONDS), timeout)
+            return self._hearsay.complete(ask_hearing(agent, timeout, self._host, seconds), timeout)
         known = self._hearing
         is_recent = not closely and self._host.monotonic() - self._heard_at < WHOLE_SECONDS
         if known and is_recent and self._list_states(agent) == {name: word.state for name, word in known.words.items()}:
             return known
         self._heard_at = -math.inf
-        self._hearing = ask_hearing(agent, timeout, self._host, ASK_SECONDS)
+        self._hearing = ask_hearing(agent, timeout, self._host, seconds)
         self._heard_at = self._host.monotonic()
         return self._hearing
 

@@ -12,7 +12,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.agents import holds
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om import read_node_files
-from osvc_ha.agents.pulse import Pulse
+from osvc_ha.agents.pulse import ASK_SECONDS, Pulse
 from osvc_ha.cluster.fencing import must_give_up
 from osvc_ha.cluster.freezes import NODE
 from osvc_ha.cluster.majority import REJOIN, Backing, Signs, Standing, Terms, is_steady, judge_backing, needs_hold, read_terms
@@ -81,7 +81,7 @@ class Watch:
         backing = self._state.backing
         if self._state.terms is None:
             return CALM_SECONDS
-        if backing.lasted < ALERT_FOR_SECONDS or (not backing.is_joined and not backing.is_lost):
+        if not backing.is_lost and (backing.lasted < ALERT_FOR_SECONDS or not backing.is_joined):
             return ALERT_SECONDS
         return CALM_SECONDS if backing.standing is Standing.BACKED else LASTING_SECONDS
 
@@ -115,7 +115,9 @@ class Watch:
             signs = Signs(elapsed, is_announced=self._pulse.is_announced)
         else:
             timeout = max(beat.timeout for beat in list_heartbeats(self._config, terms.local))
-            signs = self._pulse.check(elapsed, timeout, closely=self._choose_pause() < CALM_SECONDS)
+            # Once all is given up nothing is urgent, and a daemon that merges its peers' data answers late.
+            seconds = terms.silence / 2 if self._state.backing.is_lost else ASK_SECONDS
+            signs = self._pulse.check(elapsed, timeout, self._choose_pause() < CALM_SECONDS, seconds)
         unanswered = {node: max(0.0, asked - moment) for node, moment in self._answers.answered_at.items()}
         return signs._replace(unanswered=unanswered, deaf=self._answers.deaf)
 

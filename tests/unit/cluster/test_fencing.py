@@ -152,6 +152,7 @@ def test_a_misspelt_label_is_a_warning_and_the_service_is_still_given_up():
         ({}, False, 15),
         (QUICK, False, 7),
         (QUICK, True, 63),
+        ({**QUICK, "node": {"ready_period": "7s"}}, False, 9),
         ({**QUICK, "hb#2": {}}, False, 13),
         ({**QUICK, "node": {"ready_period": "9s", "ready_period@n2": "1s"}}, False, 5),
         ({**QUICK, "node": {"ready_period": "0s"}}, False, 4),

@@ -37,7 +37,7 @@ BY_ROLE = re.compile(
 STANDBYS = "synchronous_standby_names"
 BY_PATRONI = ("cluster_name", "listen_addresses", "port", STANDBYS)
 BY_CITUS = ("max_prepared_transactions", "shared_preload_libraries", "wal_level")
-# Members may differ in these. wal_sender_timeout goes when all have quorum commit, which each learns at its own time.
+# Members may differ in these. wal_sender_timeout grows when all have quorum commit, which each learns at its own time.
 OF_A_NODE = (*BY_PATRONI, "unix_socket_directories", "data_directory", "hot_standby_feedback", "wal_sender_timeout")
 RESTART = "restart"
 

@@ -213,6 +213,8 @@ def dynamic(actual: Actual, desired: Desired) -> Document:
     quorum = actual.stored.is_begun and bool(versions) and all(version.isdecimal() and int(version) >= 4 for version in versions)
     # After a leader's restart its commits wait for a replica, which would try again only every 5 s.
     parameters = {"max_slot_wal_keep_size": f"{config.wal_keep_mb}MB", "wal_retrieve_retry_interval": "250ms"}
+    # A leader's shutdown waits for this time for a replica that has vanished, and no other member leads meanwhile.
+    parameters["wal_sender_timeout"] = "10s"
     if config.synchronous and not (quorum and len(desired.scope) > 2):
         # Commits wait for one certain replica, until the leader gives it up.
         parameters["wal_sender_timeout"] = "5s"

@@ -90,7 +90,7 @@ def test_wrong_settings_are_named_and_not_quoted(text, tmp_path):
     assert trouble.startswith("settings=") and "hunter2" not in trouble
 
 
-@pytest.mark.parametrize(("versions", "mode", "timeout"), [("444", "quorum", None), ("443", True, "5s")])
+@pytest.mark.parametrize(("versions", "mode", "timeout"), [("444", "quorum", "10s"), ("443", True, "5s")])
 def test_e2_a_lost_standby_holds_no_commit_for_long(versions, mode, timeout):
     """Any standby confirms, once every member knows quorum commit."""
     members = {f"members/{node}": json.dumps({"version": f"{major}.0.2"}) for node, major in zip(NODES, versions)}
