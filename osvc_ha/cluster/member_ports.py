@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from types import MappingProxyType
 from typing import Dict, List, Set
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.our_resources import REDIS_PORT, is_of, values_of
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ConfigError
 
@@ -47,3 +48,14 @@ def read_ports(path: str, system: str, keywords: Mapping[str, str]) -> Set[int]:
             raise ConfigError(f"{path}: the firewall cannot follow {keyword}={shown(value)}; write a port as a number, or as {{env.NAME}}")
         ports.add(int(value))
     return ports - {0}
+
+
+def list_all_ports(cluster: Cluster) -> Set[int]:
+    """Return the members' ports of all services on this node. The firewall reports one that cannot be read."""
+    ports: Set[int] = set()
+    for path, service in cluster.objects_here().items():
+        for system in list_systems(service):
+            for keywords in list_resources(service, system, cluster.local):
+                with suppress(ConfigError):
+                    ports |= read_ports(path, system, keywords)
+    return ports

@@ -30,7 +30,7 @@ def list_shared_work(wake_followers: Wake) -> Dict[str, Work]:
 def _watch_neighbours(wake_followers: Wake, hosting: Hosting) -> None:
     """Probe the other nodes, and watch the servers that no follower follows."""
     changed = threading.Event()
-    surveyor = Surveyor(wake_followers)
+    surveyor = Surveyor(wake_followers, hosting.host)
     unfollowed = Unfollowed(hosting.host)
     hosting.ended.then(changed.set)
     try:

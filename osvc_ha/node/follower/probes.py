@@ -1,4 +1,4 @@
-"""Probes the other nodes: how far away each is."""
+"""Probes the other nodes: how far away each is, and when one is back."""
 
 from __future__ import annotations
 
@@ -13,8 +13,11 @@ from typing import Dict, FrozenSet, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
 from osvc_ha.cluster.links import Link
+from osvc_ha.cluster.member_ports import list_all_ports
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
 from osvc_ha.machine import distance
+from osvc_ha.machine.hang_up import hang_up_stalled
 from osvc_ha.machine.probes import request
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import ConfigError
@@ -28,6 +31,8 @@ PORTS = {"2.1": 1214, "3": 1215}
 EVERY = 1.0
 PROBES = 20
 TICK = 0.002
+# No connection has stalled in a shorter silence.
+AWAY_SECONDS = 5.0
 
 Places = Mapping[str, Tuple[str, int]]
 
@@ -118,14 +123,17 @@ def measure_links(cluster: Cluster) -> Tuple[Link, ...]:
 class Surveyor:
     """Probes in a thread. wake: makes the followers check, when the proxies have to allow for a longer round trip."""
 
-    def __init__(self, wake: Callable[[], None]) -> None:
+    def __init__(self, wake: Callable[[], None], host: Host) -> None:
         self._wake = wake
+        self._host = host
+        self._cluster: Optional[Cluster] = None
         self._places: Places = {}
         self._ended = threading.Event()
         self._thread: Optional[Thread] = None
 
     def follow(self, cluster: Cluster) -> None:
         """Take over the nodes to probe. The thread begins when there is a node on another machine."""
+        self._cluster = cluster
         self._places = list_places(cluster)
         if self._places and self._thread is None:
             self._thread = Thread(target=self._run, name="survey", daemon=True)
@@ -140,9 +148,19 @@ class Surveyor:
         count = distance.SAMPLES
         while True:
             places = self._places
+            before = ANSWERS.answered_at
             probe(places, count, ANSWERS)
+            for node in places.keys() & before.keys():
+                if ANSWERS.answered_at[node] - before[node] >= AWAY_SECONDS:
+                    self._reconnect_members(*places[node])
             if distance.surveyed(address for address, _ in places.values()):
                 self._wake()
             if self._ended.wait(EVERY):
                 return
             count = 1
+
+    def _reconnect_members(self, address: str, port: int) -> None:
+        """After a split, the stores' connections may stay silent for as long again. etcd has no time-out for them, and so no leader."""
+        assert self._cluster
+        with contextlib.suppress(OSError):
+            hang_up_stalled(str(resolve(address, port)[1][0]), list_all_ports(self._cluster), self._host)
