@@ -35,6 +35,10 @@ class StillWriting(UnsafePlan):
     """The last writer does not answer, but another node has just heard from it."""
 
 
+class StillStopping(UnsafePlan):
+    """The last writer is about to send its last changes."""
+
+
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Return the other nodes. A stop also works without them."""
     if verb is not Verb.START and config.path not in cluster.objects:
@@ -42,10 +46,11 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     service = cluster.object(config.path)
     peers = tuple(node for node in service.scope if node != cluster.local)
     alive = tuple(node for node in peers if cluster.node(node).alive)
-    instances = (service.instances[node] for node in alive if node in service.instances)
+    instances = [service.instances[node] for node in alive if node in service.instances]
     idle = tuple(instance.node for instance in instances if instance.avail == "down" and not instance.state.endswith("ing"))
     last_heard = {node: cluster.node(node).last_heard for node in peers}
-    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard)
+    yielding = tuple(instance.node for instance in instances if instance.leaving or cluster.node(instance.node).held)
+    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
@@ -76,7 +81,8 @@ def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desir
     source = newest(records, desired.local)
     for node, record in records.items():
         if record.active and node not in (desired.local, *desired.idle):
-            raise UnsafePlan(f"the folder is still active on {node}; stop {config.path} there first")
+            refusal = StillStopping if node in desired.yielding else UnsafePlan
+            raise refusal(f"the folder is still active on {node}; stop {config.path} there first")
     last = max(record.promised for record in records.values())
     copy = records[source].copy
     refuse_unheard(records, errors, desired, last.writer)

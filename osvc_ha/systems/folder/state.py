@@ -103,7 +103,7 @@ class Actual:
 class Desired:
     """Says what OpenSVC wants. peers: the service's other nodes. alive: those with a heartbeat. idle: those where the service is down.
 
-    last_heard: ``Node.last_heard`` of each peer.
+    last_heard: ``Node.last_heard`` of each peer. yielding: the peers that stop the service, or will when they learn of this start.
     """
 
     verb: Verb
@@ -115,6 +115,7 @@ class Desired:
     majority: bool = False
     service: Optional[Object] = field(default=None, repr=False, compare=False)
     last_heard: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
+    yielding: Tuple[str, ...] = ()
 
     @property
     def orders(self) -> str:

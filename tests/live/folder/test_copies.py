@@ -1,6 +1,7 @@
 """A folder by copies, between nodes that lose their power, their network and their room."""
 
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -45,6 +46,19 @@ def test_every_kind_of_change_arrives_and_no_link_is_followed(nodes):
         nodes.write("n1", script)
         assert_equal(nodes, "n1")
     assert [nodes.sh(name, "cat /var/outside/*") for name in nodes.names] == ["n1\n", "n2\n", "n3\n"]
+
+
+def test_a_start_waits_for_the_last_changes_of_a_node_that_is_stopping(nodes):
+    """As when a node returns from a split at the moment of the takeover."""
+    stopping = {"n1": {"avail": "up", "state": "stopping"}}
+    with ThreadPoolExecutor() as pool:
+        start = pool.submit(nodes.do, "n2", "start", instances=stopping)
+        asked = "pgrep -f 'osvc-ha receiv[e]' | wc -l"
+        wait_until("n2 asks n1", lambda: start.done() or int(nodes.sh("n1", asked)), 60)
+        nodes.write("n1", "echo last >changed")
+        nodes.do("n1", "stop")
+        start.result()
+    assert nodes.write("n2", "cat changed") == "last\n"
 
 
 def test_a_planned_move_loses_nothing_even_after_the_senders_have_died(nodes):

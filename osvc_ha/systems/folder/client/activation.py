@@ -12,13 +12,16 @@ from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.folder.config import ORDERS
-from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillWriting, newest, refuse_start, refuse_unheard
+from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillStopping, StillWriting, newest, refuse_start, refuse_unheard
 from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 
 from .answers import make_receiver
 from .link import LONGEST, Link
 from .methods import load_method
 from .slices import keep_slices
+
+# How long a start waits for the cause of each refusal to end. After a failed start, the agent would wait for its ready period again.
+PATIENCE = {StillWriting: 2 * QUIET_SECONDS, StillStopping: 30.0}
 
 
 def activate(desired: Desired, host: Host) -> None:
@@ -76,10 +79,11 @@ class _Poll:
         return records
 
     def until_quiet(self) -> Dict[str, Record]:
-        give_up = self._host.monotonic() + 2 * QUIET_SECONDS
+        began = self._host.monotonic()
         while True:
             records = self.ask("show")
-            with suppress(*([StillWriting] if self._host.monotonic() < give_up else [])):
+            waited = self._host.monotonic() - began
+            with suppress(*(refusal for refusal, seconds in PATIENCE.items() if waited < seconds)):
                 refuse_start(records, self.errors, self._desired)
                 return records
             self._host.sleep(0.2)
