@@ -12,6 +12,7 @@ from osvc_ha.agents.monitors import at, reports_in
 from osvc_ha.agents.om import Om
 from osvc_ha.agents.sockets import AgentSocket, local_name
 from osvc_ha.cluster.majority import ANNOUNCING, Word
+from osvc_ha.cluster.v3 import list_beating_peers
 from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
@@ -43,12 +44,12 @@ def ask_hearing(agent: AgentSocket, timeout: float, host: Host, seconds: float) 
 def read_hearing_of_3(status: Mapping[str, Any], local: str) -> Hearing:
     """Return the hearing in a status of agent 3."""
     entries = at(status, "cluster", "node")
-    streams = at(entries, local, "daemon", "heartbeat").get("streams") or ()
-    receivers = [at(stream, "peers") for stream in streams if str(at(stream).get("id")).endswith(".rx")]
+    # A daemon answers before it has heartbeats.
+    beating = list_beating_peers(entries, local) if at(entries, local, "daemon", "heartbeat") else frozenset()
     words = {local: Word("")}
     reports = reports_in("3", status, local)
     for name, report in reports.items():
-        is_beating = name == local or any(at(peers, name).get("is_beating") for peers in receivers)
+        is_beating = name == local or name in beating
         words[name] = Word(report.state, None if name == local else report.sees, is_beating)
     return Hearing(words, reports[local].votes if local in reports else (0, 0))
 

@@ -49,7 +49,7 @@ def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], 
         raise ObserveError(f"{where}.config.nodes has no {local} ({', '.join(names)}); is this the status of another cluster?")
     own = section(entries, f"{where}.node", local)
     section(own, f"{where}.node.{local}", "instance")
-    alive = _beating(own, f"{where}.node.{local}") | {local}
+    alive = list_beating_peers(entries, local) | {local}
     return Cluster(
         id=text_at(config, f"{where}.config", "id"),
         name=text_at(config, f"{where}.config", "name"),
@@ -61,8 +61,10 @@ def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], 
     )
 
 
-def _beating(own: Mapping[str, Any], where: str) -> FrozenSet[str]:
-    """Return the peers that any running heartbeat receiver of this node hears."""
+def list_beating_peers(entries: Mapping[str, Any], local: str) -> FrozenSet[str]:
+    """Return the peers that any running heartbeat receiver of this node hears. entries: ``cluster.node``."""
+    where = f"{STATUS}cluster.node.{local}"
+    own = section(entries, f"{STATUS}cluster.node", local)
     heartbeat = section(section(own, where, "daemon"), f"{where}.daemon", "heartbeat")
     streams = heartbeat.get("streams") or []
     if not isinstance(streams, list) or not all(isinstance(stream, Mapping) for stream in streams):
@@ -72,8 +74,17 @@ def _beating(own: Mapping[str, Any], where: str) -> FrozenSet[str]:
         for stream in streams
         if str(stream.get("id")).endswith(".rx") and stream.get("state") == "running"
         for peer, seen in some(stream, f"{where}.daemon.heartbeat.streams", "peers").items()
-        if isinstance(seen, Mapping) and seen.get("is_beating") is True
+        if isinstance(seen, Mapping) and _is_beating(seen, some(entries, f"{STATUS}cluster.node", peer), peer)
     )
+
+
+def _is_beating(seen: Mapping[str, Any], entry: Mapping[str, Any], peer: str) -> bool:
+    """After a stall of this machine, is_beating may be false for a minute (daemon/hb/hbctrl/peer_watcher.go).
+
+    The daemon then keeps the peer's entry. If it has heard the peer before, it otherwise does that only for a maintenance.
+    """
+    state = some(entry, f"{STATUS}cluster.node.{peer}", "monitor").get("state")
+    return seen.get("is_beating") is True or (state == "idle" and _is_set(seen.get("last_beating_at")))
 
 
 def _node(name: str, entries: Mapping[str, Any], beating: bool) -> Node:

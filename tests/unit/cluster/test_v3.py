@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from osvc_ha.agents.hearing import read_hearing_of_3
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.planner.errors import ObserveError
@@ -47,6 +48,17 @@ def test_a_silent_peer_in_maintenance_is_not_alive(sample: Sample) -> None:
     assert status["cluster"]["node"]["n3"]["monitor"]["state"] == "maintenance"
     assert from_n1(status).alive() == ("n1", "n2")
     assert cluster_from_v3(status, {}, "n2").alive() == ("n1", "n2", "n3"), "n2 has not missed it yet"
+
+
+def test_a_peer_whose_data_is_kept_after_a_stall_is_alive(sample: Sample) -> None:
+    """The daemon may note a silence of its own as the peer's. New heartbeat settings keep a dead peer's data too."""
+    status = sample("opensvc3/settled")
+    seen = status["cluster"]["node"]["n1"]["daemon"]["heartbeat"]["streams"][0]["peers"]["n3"]
+    seen["is_beating"] = False
+    assert from_n1(status).alive() == ("n1", "n2", "n3")
+    assert read_hearing_of_3(status, "n1").words["n3"].is_beating
+    seen["last_beating_at"] = "0001-01-01T00:00:00Z"
+    assert from_n1(status).alive() == ("n1", "n2")
 
 
 def test_a_stopped_receiver_hears_nobody(sample: Sample) -> None:
