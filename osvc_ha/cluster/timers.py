@@ -46,7 +46,7 @@ def find_earliest_takeover(config: Sections, local: str, announced: bool) -> flo
     """
     silence = max(beat.timeout - beat.interval for beat in list_heartbeats(config, local))
     grace = _find_shortest(config, "maintenance_grace_period", MAINTENANCE_SECONDS)
-    # Agent 3 keeps to its default until the node's config changes, also after each start of its daemon (daemon/imon/main.go).
+    # Agent 3 keeps to its default for some seconds after its start (node/guard/ready_period.py).
     ready = min(find_ready_period(config), READY_SECONDS)
     # Agent 2.1 counts the grace period from the announcement, and agent 3 from the time-out.
     return max(silence, grace if announced else 0.0) + ready

@@ -18,6 +18,7 @@ WEB = "prod/svc/web"
 WRITER = "mkdir -p /root/runs; file=/root/runs/$(date +%s.%N); while :; do touch $file; sleep 0.1; done\n"
 CONFIG = FAILOVER_CONF.partition("[env]")[0].replace("/bin/sleep 1000000", "/bin/sh /root/write").replace("n2 n1 n3", "{clusternodes}")
 CONFIG += "restart = 2\nblocking_pre_stop = /bin/test ! -e /run/cannot-stop\n"
+NODE_LOG = "/run/osvc_ha/node/node.log"
 NODE_PID = "$(cat /run/osvc_ha/node/node.pid)"
 
 
@@ -199,6 +200,28 @@ def test_a_freeze_by_a_person_outlives_a_restart_of_the_daemon(lab):
     assert lab.osvc_ha(restarted, "thaw", seconds=90).code == lab.osvc_ha(frozen, "thaw", seconds=90).code == 0
     assert [node for node in lab.names if is_held(lab, node)] == [frozen]
     lab.order(frozen, "thaw_node")
+
+
+def test_a_daemon_that_has_restarted_waits_for_the_whole_ready_period(lab):
+    """By itself, agent 3 would wait for 5 s."""
+    (home,) = find_running(lab)
+    others = lab.others(home)
+    for node in others:
+        lab.shell(node, spelled(lab.agent.version, "node_set", "node.ready_period=14s"))
+        lab.order(node, "daemon_stop", seconds=90.0)
+        lab.file(node, NODE_LOG).write_text("")
+        lab.order(node, "run")
+        reunite(lab)
+    if lab.agent.version == "3":
+        until("the agents know", lambda: all("ready_period anew" in lab.file(node, NODE_LOG).read_text() for node in others), 60)
+    began = time.time()
+    lab.machines.cut(home)
+    await_heir(lab, home)
+    reunite(lab)
+    for node in others:
+        lab.shell(node, spelled(lab.agent.version, "node_set", "node.ready_period=5s"))
+    first, second = list_runs(lab, began)
+    assert second[0] - began > 14 + 2
 
 
 def test_a_node_whose_stop_keeps_failing_reboots(lab):
