@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from tests.soak.runs import SILENCE, Stretch, add_beat
-from tests.support.clusters.held_lab import OUTSIDE, HeldLab
+from tests.support.clusters.held_lab import OUTSIDE, HeldLab, LabError
 
 # As in tests/support/sites/tally/serving.py.
 ADDRESS = "10.78.0.254"
@@ -42,7 +42,10 @@ class Witness:
         self._log = log
         self._socket = socket.socket(type=socket.SOCK_DGRAM)
         self._socket.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
-        self._socket.bind((ADDRESS, PORT))
+        try:
+            self._socket.bind((ADDRESS, PORT))
+        except OSError as error:
+            raise LabError(f"the witness cannot listen on {ADDRESS}:{PORT}: {error.strerror}; end the other soak on this lab") from error
         threading.Thread(target=self._listen, daemon=True).start()
 
     def list_stretches(self) -> list[Stretch]:
