@@ -126,6 +126,8 @@ POLL_SECONDS = 0.2
 # Seconds from a report to agent 2.1 until its evaluation is requested, and the minimum between two of these requests.
 EVALUATE_AFTER = 2.0
 EVALUATE_EVERY = 30.0
+# Agent 3 may word a status differently, or may have checked during a passing fault. So it is asked again, but not sooner than this.
+ASK_AGAIN_SECONDS = 45.0
 Resources = Mapping[str, Health]
 Push = Callable[[str, Resources], None]
 
@@ -238,8 +240,8 @@ class _Pusher:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._waiting: Dict[str, Tuple[Resources, float]] = {}
-        # The last report for which agent 3 was asked. If it still words the status differently, it is not asked again.
-        self._asked: Dict[str, Resources] = {}
+        # The last report for which agent 3 was asked, and when (time.monotonic).
+        self._asked: Dict[str, Tuple[Resources, float]] = {}
         # When agent 2.1's next evaluation is due (time.monotonic), and when the last one was requested.
         self._due: Dict[str, float] = {}
         self._evaluated: Dict[str, float] = {}
@@ -301,8 +303,14 @@ class _Pusher:
             if reported:
                 self._due[path] = max(time.monotonic() + EVALUATE_AFTER, self._evaluated.get(path, 0.0) + EVALUATE_EVERY)
         else:
-            reported = self._asked.get(path) != resources and self._await_evaluation(agent_socket, path, resources)
-            self._asked[path] = resources
+            asked, asked_at = self._asked.get(path, (None, 0.0))
+            if asked == resources and time.monotonic() - asked_at < ASK_AGAIN_SECONDS:
+                return
+            reported = self._await_evaluation(agent_socket, path, resources)
+            if reported:
+                self._asked[path] = resources, time.monotonic()
+            else:
+                self._asked.pop(path, None)
         if reported:
             LOG.debug("reported the status of %s to the agent", path)
 

@@ -1,4 +1,4 @@
-"""What is told to agent 2.1 of an instance's resources, and what is not."""
+"""What is told to an agent of an instance's resources, and what is not."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ import pytest
 
 from osvc_ha.agents import push as push_module
 from osvc_ha.agents.push import merged, push, pushing, recomputed
+from osvc_ha.agents.sockets import AgentSocket
 from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -91,6 +92,26 @@ def test_pushes_wait_for_nobody(agent: Agent, host: Host, caplog: pytest.LogCapt
         assert host.wait(lambda: len(agent.posted) == 1, 20)
     assert agent.posted[0]["options"]["data"]["avail"] == "up"
     assert [record.thread == threading.get_ident() for record in caplog.records] == [False], "another thread talks to the agent"
+
+
+def test_agent_3_is_asked_when_its_own_check_has_met_a_passing_fault(monkeypatch: pytest.MonkeyPatch, host: Host) -> None:
+    """The follower has said the same before, when the agent still agreed."""
+    known = {"app#1": {"status": "up"}}
+    readings = []
+
+    def read_status(*_: object) -> Any:
+        readings.append({"updated_at": len(readings), "resources": dict(known)})
+        return readings[-1]
+
+    monkeypatch.setattr(push_module, "find_agent", lambda: AgentSocket("3", Path("http.sock")))
+    monkeypatch.setattr(push_module.rest, "instance_status", read_status)
+    monkeypatch.setattr(push_module.rest, "refresh", lambda *_: known.update({"app#1": {"status": "up"}}))
+    with pushing(host) as tell:
+        tell(FO, {"app#1": Health(Status.UP)})
+        assert host.wait(lambda: len(readings) == 2, 20)
+        known["app#1"] = {"status": "warn"}
+        tell(FO, {"app#1": Health(Status.UP)})
+        assert host.wait(lambda: known["app#1"]["status"] == "up", 20)
 
 
 def test_agent_21_is_asked_to_evaluate_after_it_was_told(agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, host: Host) -> None:
