@@ -87,13 +87,19 @@ class Keys:
         lease = self._call("lease/grant", TTL=seconds)["ID"] if seconds else 0
         self._call("kv/put", key=self._key(key), value=_coded(value), lease=lease)
 
-    def change(self, key: str, old: Optional[str], new: Optional[str], *touched: str) -> None:
-        """Change one, unless somebody else has meanwhile. None: it does not exist. touched: keys that get a new revision with it."""
+    def change(self, key: str, old: Optional[str], new: Optional[str], *touched: str, revokes: bool = False) -> None:
+        """Change one, unless somebody else has meanwhile. None: it does not exist.
+
+        touched: keys that get a new revision with it. revokes: the lease of a deleted key ends too.
+        """
         named = {"key": self._key(key)}
         same = {"target": "CREATE", "create_revision": 0} if old is None else {"target": "VALUE", "value": _coded(old)}
-        then = {"request_delete_range": named} if new is None else {"request_put": {**named, "value": _coded(new)}}
+        then = {"request_delete_range": {**named, "prev_kv": True}} if new is None else {"request_put": {**named, "value": _coded(new)}}
         touches = ({"request_put": {"key": self._key(name), "ignore_value": True}} for name in touched)
-        self._call("kv/txn", compare=[{**named, **same}], success=[then, *touches])
+        answer = self._call("kv/txn", compare=[{**named, **same}], success=[then, *touches])
+        if revokes and answer.get("succeeded"):
+            for pair in answer["responses"][0]["response_delete_range"].get("prev_kvs", ()):
+                self._call_unless("lease not found", "lease/revoke", ID=pair.get("lease", 0))
 
     def clear(self, below: str = "") -> None:
         """Delete all that begin so."""

@@ -211,16 +211,19 @@ def test_the_doctor_runs_patroni_as_its_account(lab):
 
 
 def test_a_leader_whose_key_was_freed_cannot_give_up_its_standbys(lab):
-    """It returns from a partition with its lease and its old view. Patroni's own client then fails to write `sync`, so commits wait."""
+    """It returns from a partition with its old view. It has no lease to renew, and Patroni's own client fails to write `sync`."""
     lab.start_etcd("n1")
     keywords = yaml.safe_load((lab.directory("n2") / "settings.yaml").read_text())["patroni"]
     config = SYSTEM.parse({**keywords, "node_silence": "4"})
     wanted = SYSTEM.desired(config, Source(lab.snapshot, "n2", lab.host).read(), Verb.TAKEOVER)
     keys = {"leader": "n3", "config": '{"synchronous_mode": "quorum"}', "sync": '{"leader": "n3", "sync_standby": "n1,n2", "quorum": 1}'}
     known = [json.loads(lab.etcdctl("n1", "put", KEYS + key, value, "-wjson"))["header"]["revision"] for key, value in keys.items()][-1]
+    lease = lab.etcdctl("n1", "lease", "grant", "600").split()[1]
+    lab.etcdctl("n1", "put", f"{KEYS}leader", "n3", f"--lease={lease}")
     actual = Actual(stored=Stored(keys), answers=dict.fromkeys(("n1", "n2"), Answer("running")))
     (step,) = SYSTEM.plan(actual, replace(wanted, silent=("n3",), dead=("n3",)))
     SYSTEM.apply(config, step, lab.host)
+    assert "already expired" in lab.etcdctl("n1", "lease", "timetolive", lease)
 
     etcd = {"hosts": wanted.etcd["n1"], "protocol": "https", "cacert": config.etcd_ca, "cert": config.etcd_cert}
     settings = {"scope": config.scope, "name": "n3", "ttl": 20, "loop_wait": 2, "retry_timeout": 30, "etcd3": etcd}

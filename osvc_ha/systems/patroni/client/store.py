@@ -108,8 +108,11 @@ def _move(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _change(desired: Desired, step: Step, host: Host) -> None:
+    old, new, *touched = json.loads(step.payload)
+    # A silent leader may still live (plan/follow.py).
+    revokes = step.on == LEADER and new is None and old in desired.silent
     try:
-        open_keys(desired, host).change(step.on, *json.loads(step.payload))
+        open_keys(desired, host).change(step.on, old, new, *touched, revokes=revokes)
     except ObserveError as error:
         if desired.verb is not Verb.STOP:
             raise

@@ -21,9 +21,12 @@ from .steps import RACE_SECONDS, admit, heirs, release, step, stranger, upkeep
 #   it cannot reach, and it must write to etcd before it stops waiting, which it cannot do either. So it acknowledges nothing, and its
 #   key can be freed. The price: until it demotes itself, clients on its side read old data while the new leader takes writes.
 #
-# A leader that returns within its ttl still has its lease, and for a moment an old view of etcd. It finds no replica, says so in the key
-# `sync`, and then commits alone. Patroni writes that key only over the revision that it knows. So the transaction that frees the leader key
-# gives `sync` a new revision: a view that still shows the old leader can change nothing.
+# A leader that returns has, for a moment, an old view of etcd. It finds no replica, says so in the key `sync`, and then commits alone.
+# Patroni writes that key only over the revision that it knows. So the transaction that frees the leader key gives `sync` a new revision:
+# a view that still shows the old leader can change nothing.
+#
+# Its lease is revoked too. With a lease that it can renew, Patroni trusts that view and promotes again. Two timelines then have one number,
+# which hides that it needs a rewind.
 #
 # The key is deleted only if it still names the same node, so it does no harm when two followers ask.
 
