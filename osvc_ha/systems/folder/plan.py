@@ -32,11 +32,7 @@ CURRENT_SECONDS = 6.0
 
 
 class StillWriting(UnsafePlan):
-    """The last writer does not answer, but another node has just heard from it."""
-
-
-class StillStopping(UnsafePlan):
-    """The last writer is about to send its last changes."""
+    """The last writer has not ended, but may be about to send its last changes."""
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
@@ -49,7 +45,9 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     instances = [service.instances[node] for node in alive if node in service.instances]
     idle = tuple(instance.node for instance in instances if instance.avail == "down" and not instance.state.endswith("ing"))
     last_heard = {node: cluster.node(node).last_heard for node in peers}
-    yielding = tuple(instance.node for instance in instances if instance.leaving or cluster.node(instance.node).held)
+    staying = [instance.node for instance in instances if not instance.leaving and not cluster.node(instance.node).held]
+    # A daemon that has just returned reports no instance yet.
+    yielding = tuple(node for node in alive if node not in staying)
     return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding)
 
 
@@ -81,7 +79,7 @@ def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desir
     source = newest(records, desired.local)
     for node, record in records.items():
         if record.active and node not in (desired.local, *desired.idle):
-            refusal = StillStopping if node in desired.yielding else UnsafePlan
+            refusal = StillWriting if node in desired.yielding else UnsafePlan
             raise refusal(f"the folder is still active on {node}; stop {config.path} there first")
     last = max(record.promised for record in records.values())
     copy = records[source].copy

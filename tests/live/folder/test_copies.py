@@ -48,11 +48,11 @@ def test_every_kind_of_change_arrives_and_no_link_is_followed(nodes):
     assert [nodes.sh(name, "cat /var/outside/*") for name in nodes.names] == ["n1\n", "n2\n", "n3\n"]
 
 
-def test_a_start_waits_for_the_last_changes_of_a_node_that_is_stopping(nodes):
+@pytest.mark.parametrize("instances", [{"n1": {"avail": "up", "state": "stopping"}}, {}], ids=["stopping", "not reported yet"])
+def test_a_start_waits_for_the_last_changes_of_a_node_that_is_stopping(nodes, instances):
     """As when a node returns from a split at the moment of the takeover."""
-    stopping = {"n1": {"avail": "up", "state": "stopping"}}
     with ThreadPoolExecutor() as pool:
-        start = pool.submit(nodes.do, "n2", "start", instances=stopping)
+        start = pool.submit(nodes.do, "n2", "start", instances=instances)
         asked = "pgrep -f 'osvc-ha receiv[e]' | wc -l"
         wait_until("n2 asks n1", lambda: start.done() or int(nodes.sh("n1", asked)), 60)
         nodes.write("n1", "echo last >changed")
@@ -63,7 +63,7 @@ def test_a_start_waits_for_the_last_changes_of_a_node_that_is_stopping(nodes):
 
 def test_a_planned_move_loses_nothing_even_after_the_senders_have_died(nodes):
     """The stopped node is not needed afterwards, and has nothing to set aside."""
-    assert "still active on n1" in nodes.attempt("n2", "start").err
+    assert "still active on n1" in nodes.attempt("n2", "start", instances={"n1": {"avail": "up"}}).err
     nodes.sh("n1", "kill -9 $(pgrep -f 'client[.]sender.* n2$')")
     nodes.warns("n1", "its sender does not run")
     nodes.write("n1", f"touch -r kept /tmp/time; echo other >kept; touch -r /tmp/time kept; {ODD}")

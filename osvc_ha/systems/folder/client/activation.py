@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from typing import Any, Dict
 
 from osvc_ha.host import Host
@@ -12,7 +12,7 @@ from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.folder.config import ORDERS
-from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillStopping, StillWriting, newest, refuse_start, refuse_unheard
+from osvc_ha.systems.folder.plan import StillWriting, newest, refuse_start, refuse_unheard
 from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 
 from .answers import make_receiver
@@ -20,8 +20,8 @@ from .link import LONGEST, Link
 from .methods import load_method
 from .slices import keep_slices
 
-# How long a start waits for the cause of each refusal to end. After a failed start, the agent would wait for its ready period again.
-PATIENCE = {StillWriting: 2 * QUIET_SECONDS, StillStopping: 30.0}
+# How long a start waits for the last writer to end. After a failed start, the agent would wait for its ready period again.
+PATIENCE = 30.0
 
 
 def activate(desired: Desired, host: Host) -> None:
@@ -82,8 +82,10 @@ class _Poll:
         began = self._host.monotonic()
         while True:
             records = self.ask("show")
-            waited = self._host.monotonic() - began
-            with suppress(*(refusal for refusal, seconds in PATIENCE.items() if waited < seconds)):
+            try:
                 refuse_start(records, self.errors, self._desired)
                 return records
+            except StillWriting:
+                if self._host.monotonic() - began >= PATIENCE:
+                    raise
             self._host.sleep(0.2)
