@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import List, Tuple
+from collections.abc import Mapping
+from typing import List, NoReturn, Optional, Tuple
 
 import click
 
+from osvc_ha import PROGRAM
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cluster.projects import is_project, select_services
+from osvc_ha.cluster.projects import is_project, read_namespace
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine import ssh
 from osvc_ha.machine.engine.values import DOCKER
-from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.machine.untrusted import name_descriptor
+from osvc_ha.planner.errors import ObserveError
 from osvc_ha.plugins.terminal import shape, targets
 from osvc_ha.project.containers import RUNNING, find_store_system, list_containers, list_rows
+from osvc_ha.project.records import find_record
+from osvc_ha.project.selection import select_named
 
 SECONDS = 30.0
 
@@ -40,31 +45,42 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
     """
     orders = Orders(SECONDS, shape.progress(), Host())
     cluster = orders.read()
-    name = ""
-    paths = select_services(service, cluster)
+    names = []
     if is_project(service, cluster):
-        paths, name = _find_container(service, "".join(words[:1]), paths, cluster)
+        names.append(words[0] if words else "")
         words = words[1:]
-    found = cluster.object(paths[0])
+    [(path, name)] = select_named(service, names, cluster)
+    found = cluster.object(path)
     if words[:1] == ("--",):
         words = words[1:]
     argv = list(words) or ["sh"]
+    has_terminal = sys.stdin.isatty() and sys.stdout.isatty()
     containers = {container.name: container.engine for container in list_containers(found)}
     if is_store := bool(find_store_system(found)):
         node = node or targets.find_target(found.path, "", None, None, "", "backup").state()[0]
         if not node:
             raise ObserveError(f"{found.path}: has no leader; name a member with --node, or see `osvc-ha status {found.path}`")
+        if cluster.node(node).name != cluster.local:
+            # That node reads the member's variables itself, so that no password is in a command line.
+            _run_on(node, [PROGRAM, "exec", f"--user={user}", f"--node={node}", path, "--", *argv], cluster, has_terminal)
         _tell_of_port(found)
-    rows = [row for row in list_rows(paths, orders) if node in ("", row.node) and name in ("", row.container)]
-    has_terminal = sys.stdin.isatty() and sys.stdout.isatty()
+    rows = [row for row in list_rows([path], orders) if node in ("", row.node) and name in ("", row.container)]
     if rows or not is_store:
         if not (running := [row for row in rows if row.health in RUNNING]):
             raise ObserveError(f"{name or found.path}: no container runs{node and f' on {node}'}; see `osvc-ha status {found.path}`")
         # A store's server comes after its Sentinel, and an application after what it depends on.
         chosen = max(reversed(running), key=lambda row: row.node == cluster.local)
         node = chosen.node
-        engine = containers.get(chosen.container) or found.env.get("engine", DOCKER)
-        argv = [*open_engine(engine, orders.host).spell_exec(chosen.container, has_terminal, user or None), *argv]
+        if engine := containers.get(chosen.container):
+            before = open_engine(engine, orders.host).spell_exec(chosen.container, has_terminal, user or None)
+        else:
+            before = _spell_member_exec(found, chosen.container, user, has_terminal, orders.host)
+        argv = [*before, *argv]
+    _run_on(node, argv, cluster, has_terminal)
+
+
+def _run_on(node: str, argv: List[str], cluster: Cluster, has_terminal: bool) -> NoReturn:
+    """Replace this process by a program on any node."""
     if cluster.node(node).name != cluster.local:
         options = ["-qt"] if has_terminal else []
         argv = ssh.spell_command(node, argv, *options)
@@ -79,15 +95,28 @@ def _tell_of_port(store: Object) -> None:
         click.echo(f"! {store.path} has the port {port}; a client that takes the usual one may reach another store", err=True)
 
 
-def _find_container(project: str, name: str, paths: List[str], cluster: Cluster) -> Tuple[List[str], str]:
-    """Return the service of a container of Compose, and its name in the engine; "" where the service tells that."""
-    known = {}
-    for service in map(cluster.object, paths):
-        own = [container.name for container in list_containers(service) if container.name.startswith(f"{project}.")]
-        own = [container for container in own if not container.startswith(f"{project}..")]
-        known.update({container.partition(".")[2]: ([service.path], container) for container in own})
-        if not own and (list_containers(service) or find_store_system(service)):
-            known[service.name] = [service.path], ""
-    if name not in known:
-        raise ConfigError(f"{name or 'CONTAINER'}: {project} has no such container; name one of {', '.join(sorted(known))}")
-    return known[name]
+def _spell_member_exec(store: Object, member: str, user: str, has_terminal: bool, host: Host) -> Tuple[str, ...]:
+    """Return the words in front of a program in this node's member. It gets the variables of the container that the store has replaced.
+
+    The member's own variables win, because they lead to its port and its data.
+    """
+    engine = open_engine(store.env.get("engine", DOCKER), host)
+    record = find_record(read_namespace(store.path), host)
+    found = engine.find_container(member)
+    own = {entry.partition("=")[0] for entry in found.variables} if found else set()
+    variables = record.variables.get(store.path, {}) if record else {}
+    lacking = {name: value for name, value in variables.items() if name not in own}
+    return engine.spell_exec(member, has_terminal, user or None, _hand_over_variables(lacking))
+
+
+def _hand_over_variables(variables: Mapping[str, str]) -> Optional[str]:
+    """Return a file of variables that only the program which replaces this one can open. A command line would show the passwords."""
+    if not variables:
+        return None
+    descriptor = os.memfd_create("variables", 0)
+    for name, value in variables.items():
+        if "\n" in value:
+            click.echo(f"! {name} is not set, because its value has several lines", err=True)
+        else:
+            os.write(descriptor, f"{name}={value}\n".encode())
+    return name_descriptor(descriptor)

@@ -11,15 +11,16 @@ from typing import Any, Dict, List, Union
 
 import click
 
-from osvc_ha.cluster.projects import is_project, list_imported, select_services
+from osvc_ha.cli.projects import CONTAINERS
+from osvc_ha.cluster.projects import is_project, list_imported
 from osvc_ha.host import Host
 from osvc_ha.machine.dialogues import Dialogue, await_word, send_note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 from osvc_ha.plugins.terminal import options, shape
-from osvc_ha.project.containers import find_store_system, list_containers
 from osvc_ha.project.logs import BILLION, Line, Reader, clean_line
+from osvc_ha.project.selection import list_services, list_unnamed, runs_server, select_named
 
 ASK_SECONDS = 120.0
 AGAIN_SECONDS = 2.0
@@ -31,25 +32,28 @@ MOST_MISSED = 10_000
 
 @click.command()
 @shape.project_or_service
+@CONTAINERS
 @click.option("--follow", "-f", is_flag=True, help="Go on with new lines until stopped, also after a failover.")
 @click.option("--tail", "-n", type=click.IntRange(0, 1_000_000), default=100, show_default=True, help="The lines of each container.")
 @click.option("--timestamps", "-t", is_flag=True, help="Show the time of each line.")
 @shape.output
-def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) -> None:
+def command(service: str, containers: Sequence[str], follow: bool, tail: int, timestamps: bool, form: str) -> None:
     """Show what the containers of PROJECT or SERVICE have printed, also on the nodes where they ran before.
 
     \b
     osvc-ha logs gitea --follow
-    osvc-ha logs gitea/svc/db --tail 20
+    osvc-ha logs gitea server db --tail 20
 
     A store's log is shown when the store is named. With --follow, JSON is one document a line.
     """
     host = Host()
     cluster = options.Source(None, "", host).read()
-    paths = list_imported(service, cluster) if is_project(service, cluster) else select_services(service, cluster)
-    services = [found for found in map(cluster.object, paths) if list_containers(found) or find_store_system(found)]
+    named = select_named(service, containers, cluster)
+    paths = list_imported(service, cluster) if is_project(service, cluster) and not containers else list_services(named)
+    services = [found for found in map(cluster.object, paths) if runs_server(found)]
     if not services:
         raise ConfigError(f"{service}: has no container and no store; `om {paths[0]} logs` shows what the agent has done")
+    hidden = list_unnamed(named, cluster)
     nodes = sorted({node for found in services for node in found.scope})
     lock = threading.Lock()
     began = int(host.now() * BILLION)
@@ -72,6 +76,8 @@ def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) 
         return Dialogue(reach(node, QUIET_SECONDS), follow_lines, logged, since)
 
     def show(node: str, line: Line) -> None:
+        if line.source in hidden:
+            return
         with lock:
             click.echo(json.dumps(_describe(node, line)) if form == "json" else _spell_line(node, line, timestamps))
 
@@ -79,7 +85,8 @@ def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) 
     notes = [f"{node}: {answer}, so its lines are missing" for node, answer in answers.items() if isinstance(answer, str)]
     if len(notes) == len(nodes) and not follow:
         raise ObserveError(f"{'; '.join(notes)}; see `osvc-ha status`")
-    past = _keep_last([(node, line) for node, answer in answers.items() if not isinstance(answer, str) for line in answer], tail)
+    lines = [(node, line) for node, answer in answers.items() if not isinstance(answer, str) for line in answer]
+    past = _keep_last([(node, line) for node, line in lines if line.source not in hidden], tail)
     if form == "json" and not follow:
         return shape.show(form, {"lines": [_describe(*pair) for pair in past], "notes": notes}, ())
     for note in notes:

@@ -122,7 +122,9 @@ def _set_up(project: str, settings: Settings, schedule: str, is_first: bool, ord
     store_settings(project, settings, orders)
     schedule_backups(project, settings, template_of("network", orders.host, orders.agent), orders.quietly())
     when = f"by the schedule {settings.schedule}" if settings.schedule not in ("", "none") else "only by command"
-    kept = f"the last {settings.keep} backups stay" if settings.keep > 1 else "only the last backup stays"
+    kept = f"the last {settings.keep} backups stay, and one of each of as many days and weeks"
+    if settings.keep == 1:
+        kept = "only the last backup stays"
     lines = [f"{project} is backed up to {' and '.join(one.restic.name for one in opened)}, {when}; {kept}"]
     lines += (_tell_of_password(project), f"`osvc-ha backup {project}` takes one now", *(f"! {error}" for error in errors))
     shape.show(form, {"messages": lines, "done": True}, lines)

@@ -42,7 +42,7 @@ PURGE_MEMORY = 30.0
 
 def add_options(function: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that only a project takes."""
-    point = click.option("--backup", "point", default="", metavar="NAME", help="For a project: the backup. Default: the newest.")
+    point = click.option("--backup", "point", default="", metavar="NAME", help="For a project: the backup. Default: the newest whole one.")
     name = click.option("--as", "name", default="", metavar="PROJECT", help="For a project: restore it under this name.")
     place = click.Path(file_okay=False, resolve_path=True)
     directory = click.option("--directory", type=place, help="For a project: where its Compose files go. Default: where they were.")
@@ -64,7 +64,9 @@ def restore(
         raise ConfigError(f"this cluster knows no backup of {project}; add --repository URL and --password-file FILE")
     settings = choose_nodes(change_settings(stored or Settings(""), host=orders.host, **way), "", cluster)
     opened, errors = repositories.open_repositories(settings.list_repositories(project), orders)
-    chosen, found = repositories.choose_point(opened, point, project)
+    _, newest = repositories.choose_point(opened, point, project)
+    whole = None if point else repositories.find_newest_whole(opened)
+    chosen, found = repositories.choose_point(opened, (whole or newest).name, project)
     manifest = repositories.read_manifest(chosen, found)
     original = manifest.record
     # An interrupted restore has removed the record.
@@ -78,6 +80,8 @@ def restore(
     for lack in (lack for node in cluster.alive() for lack in networking.find_lacking_packages(orders, node)):
         raise UnsafePlan(lack)
     lines = [f"{name} {'has' if yes else 'would get'} the data and the version of {page.written(found.time)}, {spell_size(found.size)}"]
+    if found.name != newest.name:
+        lines.append(f"! {newest.name} is newer, but lacks the folders of a node that was down; --backup {newest.name} takes that one")
     lines += [f"its Compose files are in {record.directory} on {orders.local}"]
     lines += [f"it has no published port and no route, because {project} has these; see {renaming.OVERRIDE}"] if is_beside else []
     lines += (

@@ -24,6 +24,7 @@ from osvc_ha.project.backup.settings import find_settings
 
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 HERE = click.option("--here", is_flag=True, help="Work on this node, and not on the one that has the project's directory.")
+CONTAINERS = click.argument("containers", metavar="[CONTAINER]...", nargs=-1)
 Command = Callable[..., Any]
 
 

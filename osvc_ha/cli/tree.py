@@ -34,7 +34,9 @@ TASKS = {
         "rollback": "Return a project or a service to the version before its last update.",
         "unreplicate": "Turn a folder by snapshots into a plain directory on one node.",
         "switchover": "Move the leader of a service to another node.",
-        "restart": "Restart the instances of a service one at a time, the leader last.",
+        "stop": "Stop a project, some of its containers, or a service, until it is started again.",
+        "start": "Start what was stopped, with what it depends on.",
+        "restart": "Restart a project, some of its containers, or the instances of a service one at a time.",
         "upgrade": "Bring a service to the version that is installed now.",
         "rotate-password": "Change the password of a service while it serves.",
         "backup": "Take a backup of a project or a store, list its backups, or verify that the newest one restores.",
@@ -73,7 +75,8 @@ COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text
 HANDLERS = ("thaw", "hold", "receive", "prepare", "close-ports")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
-    **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "rotate-password")},
+    **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "rotate-password")},
+    **{verb: ("cli.running", verb) for verb in ("stop", "start", "restart")},
     **{verb: ("cli.actions", verb) for verb in ("restore", "upgrade")},
     **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
     **{name: ("cli.plan", name) for name in ("plan", "apply")},

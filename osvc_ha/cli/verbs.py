@@ -1,4 +1,4 @@
-"""The verbs that change a whole service: switchover, restart and rotate-password. Each imports only the system of its service."""
+"""The verbs that change a whole service: switchover and rotate-password. Each imports only the system of its service."""
 
 from __future__ import annotations
 
@@ -49,21 +49,6 @@ def switchover(target: Target, to: str, meant_for: str, seconds: int, yes: bool,
     heir = switching.carry_out(target, steps, leader, to, seconds, shape.progress()) if yes else to
     lines = [f"{heir} leads {target.path} in place of {leader}"] if yes else [step.why for step in steps]
     return show(form, Result({"from": leader, "to": heir}, lines), yes)
-
-
-@click.command()
-@PATIENCE
-@shape.confirmed
-@of_service()
-def restart(target: Target, seconds: int, yes: bool, form: str) -> None:
-    """Restart the instances of SERVICE one at a time, the leader last. They then run the programs that are installed now.
-
-    \b
-    osvc-ha restart prod/svc/redis --yes
-
-    It ends at the first instance that does not come back.
-    """
-    show(form, restart_instances(target, seconds, yes), yes)
 
 
 def restart_instances(target: Target, seconds: int, yes: bool) -> Result:

@@ -64,6 +64,7 @@ class Record(NamedTuple):
     """Describes the last deploy. name: the project's in Compose. folder: the import's.
 
     files: path -> (text, mode, owner). containers: those that the import has replaced. refusal: why the data cannot go back to Compose.
+    variables: store -> those of the container that it has replaced.
     """
 
     name: str
@@ -77,6 +78,7 @@ class Record(NamedTuple):
     places: Sequence[Place]
     images: Sequence[Image]
     refusal: str = ""
+    variables: Mapping[str, Mapping[str, str]] = {}
 
 
 RECORD_FORMAT = Format(Record, 1)

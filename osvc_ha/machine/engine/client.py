@@ -142,9 +142,11 @@ class Engine:
         """Return the words in front of a program that runs in a new container, which ends with it."""
         return *self._program, "run", "--rm", *options, "--entrypoint=", image
 
-    def spell_exec(self, name: str, terminal: bool = False, user: Optional[str] = None) -> Tuple[str, ...]:
+    def spell_exec(self, name: str, terminal: bool = False, user: Optional[str] = None, env_file: Optional[str] = None) -> Tuple[str, ...]:
         """Return the words in front of a program that runs in a running container, and reads our standard input."""
         options = [f"--user={user}"] if user else []
+        if env_file:
+            options.append(f"--env-file={env_file}")
         return *self._program, "exec", "-it" if terminal else "-i", *options, name
 
     def spell_log_stream(self, name: str, since: str) -> Tuple[str, ...]:

@@ -58,6 +58,7 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
         [container.name for container, _ in services],
         places,
         _list_images(services, deployment),
+        variables={path: store.container.variables for path, store in result.stores.items()},
     )
 
 

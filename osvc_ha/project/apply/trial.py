@@ -19,6 +19,7 @@ from osvc_ha.project.translate.proxy import API_PORT
 
 from . import carrying, networking
 from .adopting import plan_adoption
+from .cron_jobs import Callee, find_cron_calls
 from .deploying import Deployment
 from .proxy_trial import find_refusing_engines
 
@@ -35,6 +36,7 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
         obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
     obstacles += networking.find_obstacles(deployment.result.network, deployment)
     lines += networking.list_outsiders(deployment)
+    lines += _list_cron_jobs(deployment)
     obstacles += find_obstacles(deployment.fillings, deployment.orders)
     for path in deployment.stores:
         try:
@@ -49,6 +51,14 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     if stopped := [*deployment.running(False), *deployment.running_proxy(), *deployment.running(True)]:
         lines.append(f"these containers would be stopped: {', '.join(old.name for old in stopped)}")
     return lines, obstacles
+
+
+def _list_cron_jobs(deployment: Deployment) -> Iterator[str]:
+    """Yield a warning for each job that would fail without a word, or would run on old data."""
+    project = deployment.result.project
+    callee = Callee(project.name, project.directory, [old.name for old in deployment.list_replaced()])
+    remedy = f"write `osvc-ha exec {deployment.result.choices.namespace} CONTAINER COMMAND` there"
+    return (f"! cron runs {place}, which calls a container of Compose; {remedy}" for place in find_cron_calls(callee))
 
 
 def _find_anonymous_data(deployment: Deployment) -> Iterator[str]:

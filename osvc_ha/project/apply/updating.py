@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
@@ -22,6 +21,7 @@ from osvc_ha.machine.dialogues import Dialogue
 from osvc_ha.machine.peers import Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
 from osvc_ha.project.containers import list_nodes
+from osvc_ha.project.selection import AWAITED
 
 from .swapping import SPARE, Swap
 from .versions import Version, restore_inputs
@@ -29,8 +29,6 @@ from .versions import Version, restore_inputs
 EVERY = 0.3
 LOAD_SECONDS = 60.0
 END_SECONDS = 5.0
-# In a container's trigger: a service of its `depends_on`.
-AWAITED = re.compile(r"--after=([^:\s]+):")
 
 
 def sum_config(config: Sections) -> str:
@@ -105,11 +103,15 @@ def _install(service: Object, config: Sections, running: Sequence[str], orders: 
 def _swap(path: str, node: str, is_beside: bool, unless: Sequence[str], orders: Orders) -> None:
     """Have a node replace a service's containers. That gets a process of its own, which no signal to this command cuts short."""
     checksum = sum_config(orders.read().object(path).config)
-    call = Dialogue(orders.reach(node, 4 * orders.seconds), swap_containers, path, checksum, is_beside, unless, orders.seconds)
+    await_swap(path, Dialogue(orders.reach(node, 4 * orders.seconds), swap_containers, path, checksum, is_beside, unless, orders.seconds))
+
+
+def await_swap(path: str, call: Dialogue[None]) -> None:
+    """Wait until a node has replaced a service's containers."""
     try:
         call.await_result()
     except Unreached as error:
-        raise ApplyError(f"{path}: the connection has failed during the update: {error}") from error
+        raise ApplyError(f"{path}: the connection has failed while its containers were replaced: {error}") from error
     except HaError as error:
         raise ApplyError(f"{path} on {error}") from error
     finally:

@@ -23,6 +23,8 @@ BYTES = "bytes"
 IMAGE = "image"
 LACKS = "lacks"
 TIME = "%Y%m%dT%H%M%S"
+DAY = "%Y%m%d"
+WEEK = "%G-%V"
 
 
 class Point(NamedTuple):
@@ -84,9 +86,19 @@ def list_own(points: Sequence[Point], snapshots: Sequence[Snapshot]) -> Iterator
             yield snapshot
 
 
+def choose_kept(points: Sequence[Point], keep: int) -> List[Point]:
+    """Return the last points, and the newest whole one of as many days and of as many weeks. Damage is often noticed late.
+
+    Only days and weeks with a whole point count, so neither a pause of the backups nor a jump of the clock empties a repository.
+    """
+    kept = list(points[-keep:])
+    for period in (DAY, WEEK):
+        newest = {f"{datetime.fromtimestamp(point.time, timezone.utc):{period}}": point for point in points if point.is_whole}
+        kept += sorted(newest.values())[-keep:]
+    return kept
+
+
 def list_outdated(snapshots: Sequence[Snapshot], keep: int) -> List[Snapshot]:
-    """Return our snapshots that neither the newest points nor the newest whole one need. Those of failed backups are among them."""
-    points = list_points(snapshots)
-    whole = [point for point in points if point.is_whole]
-    needed = {one.id for one in list_own([*points[-keep:], *whole[-1:]], snapshots)}
+    """Return our snapshots that no kept point needs. Those of failed backups are among them."""
+    needed = {one.id for one in list_own(choose_kept(list_points(snapshots), keep), snapshots)}
     return [one for one in snapshots if POINT in one.tags and one.id not in needed]

@@ -254,6 +254,11 @@ def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Ope
     return max(found, key=lambda pair: pair[1].number)
 
 
+def find_newest_whole(opened: Sequence[Opened]) -> Optional[points.Point]:
+    """Return the newest point that lacks nothing."""
+    return max((point for one in opened for point in one.points if point.is_whole), default=None)
+
+
 def read_manifest(opened: Opened, point: points.Point) -> Manifest:
     """Return what a point has."""
     return load_manifest(opened.restic.run("dump", "--no-lock", "--quiet", point.manifest, MANIFEST_FILE), point.name)

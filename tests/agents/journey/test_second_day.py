@@ -101,6 +101,34 @@ def test_status_logs_and_exec_work_from_another_node(lab):
     assert run(lab, "osvc-ha exec gitea db psql -U gitea -Atc 'SELECT pg_is_in_recovery()'") == "f\n"
 
 
+def test_a_store_has_the_variables_of_its_old_container(lab):
+    """The leader is on another node. No command line there has the password."""
+    script = 'psql -U "$POSTGRES_USER" -Atc "SELECT current_user"; echo "$POSTGRES_PASSWORD"; sleep 60'
+    with running(lab, "n2", f"osvc-ha exec gitea db sh -c '{script}'") as command:
+        lab.wait("the password", lambda: len(command.log.read_text().split()) == 2)
+        user, password = command.log.read_text().split()
+        assert user == "gitea" and f"={password}" in lab.shell("n1", f"cat {HOME}/.env")
+        assert [node for node in NODES if password in lab.shell(node, "ps -eww -o args")] == []
+
+
+def test_a_project_is_restarted_stopped_and_started(lab):
+    """The second stop and the second start find nothing to do."""
+    restart, stop, start = lines("second-day", "Stop and start")
+    node = find_node(lab, GITEA)
+    before = lab.shell(node, "docker inspect --format '{{.Id}}' gitea.server")
+    run(lab, restart)
+    assert lab.shell(node, "docker inspect --format '{{.Id}}' gitea.server") != before
+    lab.await_serving()
+    assert {line.split()[0] for line in run(lab, "osvc-ha logs gitea server").splitlines()} == {"gitea.server"}
+    for _ in range(2):
+        run(lab, stop)
+        assert [node for node in NODES if "gitea" in lab.shell(node, "docker ps --format '{{.Names}}'")] == []
+    for _ in range(2):
+        run(lab, start)
+    lab.await_serving()
+    lab.user.assert_reads_all(*NODES)
+
+
 def test_a_second_project_is_deployed(lab):
     """Gitea's Traefik serves its route. Its log has escape codes, and no terminal gets them."""
     small_site.set_up(lab)

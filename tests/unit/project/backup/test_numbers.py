@@ -44,3 +44,15 @@ def test_a_cluster_that_remembers_no_number_outranks_a_repository_that_is_away()
     add_point(away, "monday", 400)
     back_up(present, "tuesday", FakeHost())
     assert repositories.choose_point([away, present], "", "shop")[1].name == "tuesday"
+
+
+def test_the_newest_whole_point_is_found_behind_those_that_lack_a_node():
+    """It may be in either repository."""
+    first = repositories.Opened(None, None, [])
+    second = repositories.Opened(None, None, [])
+    add_point(first, "wednesday", 3)
+    first.snapshots[0].tags["lacks"] = ["1"]
+    assert repositories.find_newest_whole([first, second]) is None
+    add_point(first, "monday", 1)
+    add_point(second, "tuesday", 2)
+    assert repositories.find_newest_whole([first, second]).name == "tuesday"
