@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 
+from osvc_ha.agents import holds
 from osvc_ha.agents.om_calls import is_queued
 from osvc_ha.agents.om_commands import switch_service
+from osvc_ha.agents.om_on_nodes import run_om_on
+from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.host import Host
+from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
@@ -58,8 +64,9 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
     """Do the steps, and return the new leader. NotConverged when that is not the wanted one."""
     if not (target.system and hands_over(target)):
         say(steps[0].why)
-        switch(target, to, seconds)
-        await_end_of_order(target, seconds)
+        with _keeping_freezes(target):
+            switch(target, to, seconds)
+            await_end_of_order(target, seconds)
     else:
         failure = one_by_one(target.system, target.config, steps, target.host, lambda step: say(step.why))
         if failure:
@@ -72,6 +79,24 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
     if heir in ("", leader) or to not in ("", heir):
         raise NotConverged(f"{heir or 'nobody'} leads {target.path} after the switchover; see `osvc-ha status {target.path}`")
     return heir
+
+
+@contextmanager
+def _keeping_freezes(target: Target) -> Iterator[None]:
+    """Put a person's freezes of a service back afterwards. The agents thaw each instance for a move."""
+    cluster = target.read()
+    words = (target.path, *WORDS[cluster.agent]["freeze_instance"])
+    frozen = [node for node, instance in cluster.object(target.path).instances.items() if instance.frozen]
+    with ExitStack() as later:
+        for peer in map(target.reach, frozen):
+            if not peer.ask(_is_held, target.path):
+                later.callback(run_om_on, peer, words)
+        yield
+
+
+@answerable
+def _is_held(host: Host, path: str) -> bool:
+    return holds.is_held(path)
 
 
 def switch(target: Target, to: str, seconds: int) -> None:

@@ -44,8 +44,12 @@ def is_at_rest(lab, path):
     return service.placed() == ("n1",) and all(one.state == "idle" and not one.frozen for one in service.instances.values())
 
 
+def list_frozen(lab, path):
+    return [node for node, instance in lab.cluster("n2").object(path).instances.items() if instance.frozen]
+
+
 def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
-    """Every Redis instance stays up. n3 is no node of the failover service."""
+    """Every Redis instance stays up. n3 is no node of the failover service. A person's freeze stays, which the agents would end."""
     serving.open_ssh()
     bystander, heir = serving.others(serving.master())
     serving.wait("the Sentinels know the replicas", lambda: serving.osvc_ha(bystander, "switchover", REDIS, "--to", heir).code == 0)
@@ -59,7 +63,10 @@ def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
     serving.file("n1", "/root/flag.conf").write_text(FAILOVER)
     serving.make(FLAG, "/root/flag.conf", width=2)
     serving.wait("the failover service", lambda: is_at_rest(serving, FLAG))
+    serving.shell("n1", spelled(serving.agent.version, "freeze_instance", path=FLAG))
+    serving.wait("the freeze", lambda: all(serving.cluster(node).object(FLAG).instances["n1"].frozen for node in ("n1", "n2")))
     assert "n2 leads" in serving.shell("n3", f"{OSVC_HA} switchover {FLAG} --to n2 --yes")
+    serving.wait("that freeze alone", lambda: list_frozen(serving, FLAG) == ["n1"])
     assert [serving.file(node, "/run/flag").exists() for node in ("n1", "n2")] == [False, True]
     serving.order("n1", "purge", seconds=90.0, path=FLAG)
 
