@@ -11,7 +11,7 @@ from osvc_ha.admin.operations.obstacles import try_senders
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.peers import write_request
 from tests.support.folders.folder_nodes import DATA, HOME
-from tests.support.folders.snapshot_nodes import DISK, FOLDERS, LOG, SENDER, WHY_NOT, Nodes
+from tests.support.folders.snapshot_nodes import DISK, FOLDERS, LOG, SENDER, SENDERS, WHY_NOT, Nodes
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 ODD = r"""mkdir -p a/b 'with space'; echo 3 >"$(printf 'line\nend\377é')"; ln -s /var/outside out; ln kept a/hard; mkfifo a/pipe
@@ -205,7 +205,7 @@ def test_plain_files_are_taken_in_and_a_missing_btrfs_is_named(nodes):
     nodes.sh("n1", f"mkdir -p {FOLDERS}/prod.second/data; echo plain >{FOLDERS}/prod.second/data/file")
     assert "n1 has files in it" in nodes.attempt("n2", "start", service="second").err
     nodes.do("n1", "start", service="second")
-    assert len(nodes.sh("n1", SENDER).split()) == 1
+    wait_until("one sender", lambda: len(nodes.sh("n1", SENDERS).split()) == 1, 60)
     nodes.do("n1", "stop", service="second")
     nodes.do("n2", "start", service="second")
     assert nodes.sh("n2", f"cat {FOLDERS}/prod.second/data/file") == "plain\n"

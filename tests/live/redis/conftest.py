@@ -98,9 +98,10 @@ class Group(PlacedGroup):
         self.eventually(lambda: not any(sentinel.tilt for sentinel in self.look().sentinels.values()), 60)
 
     def healed(self) -> bool:
-        """Does FOLLOW, which the watcher repeats, find nothing more to do, with every node ready?"""
+        """Does FOLLOW, which each node's watcher repeats, find nothing more to do, with every node ready?"""
         try:
-            self.reconcile("n1", Verb.FOLLOW)
+            for node in self.nodes:
+                self.reconcile(node, Verb.FOLLOW)
             return all(self.status(node).status.value == "up" for node in self.nodes)
         except HaError:
             return False

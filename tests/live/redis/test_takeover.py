@@ -188,6 +188,13 @@ def test_the_follower_dies_before_a_step(settled, writer, step_name):
     assert load.lost() == set()
 
 
+def test_a_preference_ends_when_its_takeover_has_not_happened(settled):
+    """The old master was back before a Sentinel was asked."""
+    settled.server("n2", "CONFIG", "SET", "replica-priority", "1")
+    settled.eventually(settled.healed)
+    assert settled.server("n2", "CONFIG", "GET", "replica-priority") == ["replica-priority", "10"]
+
+
 def test_a_follower_that_starts_long_after_the_death_asks_for_nothing(settled):
     """Its replicas have lost it for longer than max-lag, and a master without replicas took no writes: OpenSVC starts it again."""
     settled.kill("n1")

@@ -28,7 +28,9 @@ NEEDS = {
 WHY_NOT = folder_nodes.WHY_NOT or next((f"no {name}" for name, found in NEEDS.items() if not found), "")
 FOLDERS, DISK, LOG = os.path.dirname(HOME), f"{HOME}/btrfs", "/run/osvc_ha/snapshots/log"
 BANK = str(Path(__file__).with_name("bank.py"))
-SENDER = "pgrep -f '^[^ ]*python.* -m .*snapshots[.]sender'"
+SENDERS = "pgrep -f '^[^ ]*python.* -m .*snapshots[.]sender'"
+# Until its exec, a child of the sender has the same command line.
+SENDER = f"{SENDERS} --oldest"
 
 
 class Nodes(folder_nodes.Nodes):
