@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
 from typing import List, NoReturn, Optional, Tuple
 
 import click
@@ -18,7 +20,7 @@ from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine import ssh
 from osvc_ha.machine.engine.values import DOCKER
-from osvc_ha.machine.untrusted import name_descriptor
+from osvc_ha.machine.untrusted import name_descriptor, open_entry
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.plugins.terminal import shape, targets
 from osvc_ha.project.containers import RUNNING, find_store_system, list_containers, list_rows
@@ -26,6 +28,7 @@ from osvc_ha.project.records import find_record
 from osvc_ha.project.selection import select_named
 
 SECONDS = 30.0
+LARGEST_PASSWD = 2**20
 
 
 @click.command("exec", context_settings={"allow_interspersed_args": False})
@@ -106,7 +109,18 @@ def _spell_member_exec(store: Object, member: str, user: str, has_terminal: bool
     own = {entry.partition("=")[0] for entry in found.variables} if found else set()
     variables = record.variables.get(store.path, {}) if record else {}
     lacking = {name: value for name, value in variables.items() if name not in own}
-    return engine.spell_exec(member, has_terminal, user or None, _hand_over_variables(lacking))
+    account = _find_account(user, found.pid) if user and found and found.pid else user
+    return engine.spell_exec(member, has_terminal, account or None, _hand_over_variables(lacking))
+
+
+def _find_account(user: str, pid: int) -> str:
+    """Return the numbers that a name has in a member. The engine would take them from the image, whose account cannot reach the server."""
+    with suppress(OSError), open_entry(Path(f"/proc/{pid}/root"), "etc/passwd") as file:
+        for line in os.read(file, LARGEST_PASSWD).decode(errors="replace").splitlines():
+            fields = line.split(":")
+            if fields[0] == user:
+                return ":".join(fields[2:4])
+    return user
 
 
 def _hand_over_variables(variables: Mapping[str, str]) -> Optional[str]:

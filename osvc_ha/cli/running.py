@@ -11,10 +11,11 @@ import click
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import verbs
 from osvc_ha.cli.projects import CONTAINERS, Command
-from osvc_ha.cluster.projects import is_project
-from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.cluster.projects import is_project, select_services
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins import rolling
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import options, shape, targets
 from osvc_ha.project import selection
@@ -62,7 +63,7 @@ def start(service: str, containers: Sequence[str], seconds: int, yes: bool, form
     osvc-ha start gitea --yes
     osvc-ha start gitea server --yes
 
-    What runs already is left alone.
+    What runs already goes on, and is unfrozen on each node.
     """
     orders = _make_orders(seconds)
     cluster = orders.read()
@@ -70,7 +71,9 @@ def start(service: str, containers: Sequence[str], seconds: int, yes: bool, form
     paths = selection.add_awaited(selection.list_services(named), cluster)
     if yes:
         running.start_services(paths, orders)
-    _show(paths, "runs" if yes else "would run", cluster, yes, form)
+    away = {node for path in paths for node in cluster.object(path).scope} - set(cluster.alive())
+    notes = [f"! {node} is down, and does not learn of this start; repeat this command when it is back" for node in sorted(away)]
+    _show(paths, "runs" if yes else "would run", cluster, yes, form, notes)
 
 
 def _or_of_containers(function: Command) -> Command:
@@ -91,9 +94,10 @@ def _or_of_containers(function: Command) -> Command:
 
 def _has_containers(word: str) -> bool:
     cluster = options.Source(None, "", Host()).read()
-    service = cluster.objects.get(full_path(word))
-    if service is None:
-        return is_project(word, cluster)
+    if is_project(word, cluster):
+        return True
+    [path] = select_services(word, cluster)
+    service = cluster.object(path)
     return service.topology != "flex" and bool(list_containers(service))
 
 
@@ -131,8 +135,9 @@ def _restart_named(word: str, containers: Sequence[str], via: str, seconds: int,
         if not cluster.object(path).placed():
             running.start_services(selection.add_awaited([path], cluster), orders)
         elif path in rolled:
-            orders.say(f"{path}: restarting one instance at a time")
-            verbs.restart_instances(rolled[path], seconds, yes)
+            for node in rolling.order_nodes(rolled[path]):
+                orders.say(f"{path}: restarting on {node}")
+                rolling.restart_instances(rolled[path], node, seconds)
         else:
             running.restart_containers(path, orders)
     _show(paths, "has restarted" if yes else "would restart", cluster, yes, form)
@@ -144,6 +149,7 @@ def _make_orders(seconds: int) -> Orders:
     return orders
 
 
-def _show(paths: List[str], outcome: str, cluster: Cluster, yes: bool, form: str) -> None:
+def _show(paths: List[str], outcome: str, cluster: Cluster, yes: bool, form: str, notes: Sequence[str] = ()) -> None:
     lines = [f"{selection.spell_names(cluster.object(path))} {outcome}" for path in paths]
+    lines += notes
     shape.show(form, {"services": paths, "messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])

@@ -36,7 +36,14 @@ def stop_services(paths: Collection[str], orders: Orders) -> None:
 def start_services(paths: Collection[str], orders: Orders) -> None:
     """Start each service after those that it needs."""
     for wave in sort_into_waves(paths, orders.read()):
-        orders.for_each(Orders.start, wave, "starting", WAITING_AT_ONCE)
+        orders.for_each(_start_service, wave, "starting", WAITING_AT_ONCE)
+
+
+def _start_service(orders: Orders, path: str) -> None:
+    """A node that was down during an earlier start is still frozen by the stop, and would not take over."""
+    if orders.read().object(path).placed():
+        orders.thaw(path)
+    orders.start(path)
 
 
 def refuse_other_images(path: str, orders: Orders) -> None:

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from osvc_ha.cluster.agent_words import spelled
 from tests.support.calls.pasted import NODES, blocks, lines
 from tests.support.clusters.boot_lab import BootLab
 from tests.support.sites import small_site
@@ -109,10 +110,11 @@ def test_a_store_has_the_variables_of_its_old_container(lab):
         user, password = command.log.read_text().split()
         assert user == "gitea" and f"={password}" in lab.shell("n1", f"cat {HOME}/.env")
         assert [node for node in NODES if password in lab.shell(node, "ps -eww -o args")] == []
+    assert run(lab, "osvc-ha exec --user postgres gitea db psql -U gitea -Atc 'SELECT 7'") == "7\n"
 
 
 def test_a_project_is_restarted_stopped_and_started(lab):
-    """The second stop and the second start find nothing to do."""
+    """The second stop finds nothing to do. The second start finds a member that is stopped, as on a node that has missed the first."""
     restart, stop, start = lines("second-day", "Stop and start")
     node = find_node(lab, GITEA)
     before = lab.shell(node, "docker inspect --format '{{.Id}}' gitea.server")
@@ -123,8 +125,10 @@ def test_a_project_is_restarted_stopped_and_started(lab):
     for _ in range(2):
         run(lab, stop)
         assert [node for node in NODES if "gitea" in lab.shell(node, "docker ps --format '{{.Names}}'")] == []
-    for _ in range(2):
-        run(lab, start)
+    run(lab, start)
+    lab.shell("n3", spelled(lab.agent.version, "stop_instance", path="gitea/svc/redis"))
+    lab.wait("the stop", lambda: "n3" not in lab.cluster("n2").object("gitea/svc/redis").placed())
+    run(lab, start)
     lab.await_serving()
     lab.user.assert_reads_all(*NODES)
 
