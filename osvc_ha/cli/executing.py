@@ -20,6 +20,7 @@ from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine import ssh
 from osvc_ha.machine.engine.values import DOCKER
+from osvc_ha.machine.memory_files import open_in_memory
 from osvc_ha.machine.untrusted import name_descriptor, open_entry
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.plugins.terminal import shape, targets
@@ -127,7 +128,8 @@ def _hand_over_variables(variables: Mapping[str, str]) -> Optional[str]:
     """Return a file of variables that only the program which replaces this one can open. A command line would show the passwords."""
     if not variables:
         return None
-    descriptor = os.memfd_create("variables", 0)
+    descriptor = open_in_memory()
+    os.set_inheritable(descriptor, True)
     for name, value in variables.items():
         if "\n" in value:
             click.echo(f"! {name} is not set, because its value has several lines", err=True)

@@ -8,13 +8,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from osvc_ha.machine.memory_files import open_in_memory
 from osvc_ha.machine.whole_files import MARKS, read_text
-from osvc_ha.planner.errors import ObserveError
 
 if TYPE_CHECKING:
     import ssl
 
-MEMORY = "/dev/shm"
 NO_CA = "has no certificate in PEM; put the CA's certificate there (`openssl pkcs7 -print_certs` converts a .p7b file)"
 
 
@@ -73,18 +72,8 @@ def readable(file: str) -> Iterator[str]:
 
 @contextmanager
 def in_memory(text: str) -> Iterator[str]:
-    """Yield the path of a file with this text, which is on no disk. Some builds of Python, such as conda-forge's, lack memfd_create."""
-    if hasattr(os, "memfd_create"):
-        handle = os.memfd_create("pem")
-    else:
-        import tempfile
-
-        try:
-            handle, name = tempfile.mkstemp(dir=MEMORY)
-        except OSError as error:
-            needs = "a Python without os.memfd_create needs this folder to check a certificate"
-            raise ObserveError(f"{MEMORY}: {error.strerror}; {needs}; mount a tmpfs there") from error
-        os.unlink(name)
+    """Yield the path of a file with this text, which is on no disk."""
+    handle = open_in_memory()
     with os.fdopen(handle, "w", encoding="utf-8") as sink:
         sink.write(text)
         sink.flush()

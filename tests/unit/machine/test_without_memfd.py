@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.lab.http_programs import DOMAIN, make_certificate
-from osvc_ha.machine import certificates, tls
+from osvc_ha.machine import certificates, memory_files
 from osvc_ha.planner.errors import ObserveError, Unfit
 
 TREE = Path(__file__).resolve().parents[3]
@@ -33,7 +33,7 @@ def test_a_certificate_is_checked(pair):
 
 def test_a_key_is_not_written_to_a_disk_instead(pair, tmp_path, monkeypatch):
     """Without a folder in memory, the error names that folder and the remedy."""
-    monkeypatch.setattr(tls, "MEMORY", str(tmp_path / "shm"))
+    monkeypatch.setattr(memory_files, "MEMORY", str(tmp_path / "shm"))
     with pytest.raises(ObserveError, match="shm: No such file.*mount a tmpfs there"):
         certificates.refuse_unfit(*pair, "")
 
@@ -50,4 +50,4 @@ def test_only_files_with_a_fallback_call_these_functions():
     """A new call elsewhere would end with a traceback on such a Python."""
     files = [*(TREE / "osvc_ha").rglob("*.py"), *(file for file in (TREE / "hooks").iterdir() if file.is_file())]
     calling = {file.name for file in files if re.search(r"\b(pidfd_open|pidfd_send_signal|memfd_create)\(", file.read_text())}
-    assert calling == {"deaths.py", "tls.py", "trigger.py"}
+    assert calling == {"deaths.py", "memory_files.py", "trigger.py"}
