@@ -11,8 +11,11 @@ import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import ContextManager, NamedTuple, Optional, Tuple
+from typing import NamedTuple
+lazy import shutil
+lazy import tempfile
 
 from osvc_ha.machine import durable
 from osvc_ha.machine.child import PIPES, Redirection, command, launched
@@ -54,7 +57,7 @@ class Host:
         argv: Sequence[str],
         seconds: float = RUN_SECONDS,
         text: str = "",
-        env: Optional[Mapping[str, str]] = None,
+        env: Mapping[str, str] | None = None,
         files: Redirection = PIPES,
     ) -> Completed:
         """Run a program to its end; its exit code is the caller's to judge.
@@ -74,32 +77,32 @@ class Host:
                 ) from error
         return Completed(child.returncode, out or "", err)
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
+    def _command(
+        self, argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection
+    ) -> AbstractContextManager[subprocess.Popen[str]]:
         return command(argv, env, files)
 
-    def launch(
-        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
-    ) -> int:
+    def launch(self, argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None, user: str = "", umask: int | None = None) -> int:
         """Start a program that outlives us, in its own session, holding none of our pipes. Returns its pid.
 
         user: the account that it runs as, with that account's groups; "" for ours. umask: None for ours.
         """
         return launched(argv, log, env, user, umask)
 
-    def read(self, path: Path, lossy: bool = False) -> Optional[str]:
+    def read(self, path: Path, lossy: bool = False) -> str | None:
         """Return the text of a file, None when there is none.
 
         ObserveError when it is there and cannot be read as text; ``lossy``: a log.
         """
         try:
             return read_text(path, lossy)
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             # The latter: a file below /proc/<pid>, opened just before the process ended.
             return None
         except (OSError, UnicodeDecodeError) as error:
             raise ObserveError(f"{path}: cannot be read: {error}") from error
 
-    def replace(self, path: Path, text: str, mode: int = 0o640, folder: int = 0o755, through: Optional[Path] = None) -> None:
+    def replace(self, path: Path, text: str, mode: int = 0o640, folder: int = 0o755, through: Path | None = None) -> None:
         """Write a whole file, so that it outlives a power cut. On failure the old file stays as it was; a device is never replaced.
 
         folder: the mode of its directory, where there was none. through: a directory for the temporary file, where a program watches the
@@ -107,9 +110,6 @@ class Host:
         """
         if path.exists() and not path.is_file():
             raise ApplyError(f"{path}: not a regular file; name another")
-        # Not at the top, for a status check writes nothing, and each import makes it slower.
-        import tempfile
-
         temporary = ""
         try:
             durable.make_folders(path.parent, folder)
@@ -135,7 +135,7 @@ class Host:
         except OSError as error:
             raise ApplyError(f"{path}: is written, but may not be on the disk: {error.strerror}; check the disk") from error
 
-    def names(self, path: Path) -> Tuple[str, ...]:
+    def names(self, path: Path) -> tuple[str, ...]:
         """Return the entries of a directory, sorted; none when there is no such directory. ObserveError when it cannot be read."""
         try:
             return tuple(sorted(os.listdir(path)))
@@ -182,8 +182,6 @@ class Host:
 
     def remove_tree(self, path: Path) -> None:
         """Remove a directory and what is in it, if it is there; a link is removed, not followed. ApplyError when it cannot be."""
-        import shutil
-
         try:
             path.unlink() if path.is_symlink() else shutil.rmtree(path)
         except FileNotFoundError:
@@ -205,7 +203,7 @@ class Host:
                 while not chunks or (chunks[-1] and not (end and chunks[-1].endswith(end.encode()))):
                     left = give_up - time.monotonic()
                     if left <= 0:
-                        raise socket.timeout(f"timed out after {seconds - left:.3g} s; {size} bytes of the answer had arrived")
+                        raise TimeoutError(f"timed out after {seconds - left:.3g} s; {size} bytes of the answer had arrived")
                     if size > LARGEST_ANSWER:
                         raise ObserveError(f"{address}: the answer is larger than {LARGEST_ANSWER} bytes")
                     peer.settimeout(left)
@@ -218,10 +216,9 @@ class Host:
         return b"".join(chunks).decode("utf-8", "replace")
 
     def request(
-        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Optional[Mapping[str, str]] = None
-    ) -> Tuple[int, str]:
+        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Mapping[str, str] | None = None
+    ) -> tuple[int, str]:
         """Ask by HTTP at a unix socket or host:port, within ``seconds``. Returns the status and the body. ObserveError as ``exchange``."""
-        # Not at the top: http.client takes time to import, and agent 2.1 is never asked by HTTP.
         from osvc_ha.machine.http_client import ask
 
         return ask(path, method, route, seconds, headers=headers)
@@ -250,7 +247,7 @@ class Host:
         """Return the hard limit on open files that a child inherits."""
         return resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 
-    def listening(self) -> frozenset[Tuple[str, int]]:
+    def listening(self) -> frozenset[tuple[str, int]]:
         """Return (address, port) of every listening TCP socket here; ``*`` for any address. Raises ObserveError when it cannot be told."""
         # A kernel without the inet_diag module, or a sandbox, refuses the quick question.
         with contextlib.suppress(OSError):

@@ -13,7 +13,6 @@ import os
 import time
 from functools import lru_cache
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha import ARCHIVED
 
@@ -23,7 +22,7 @@ TREE = Path(__file__).resolve().parent.parent
 SHIPPED = ("osvc_ha", "hooks", "service_templates")
 GIT_SECONDS = 20.0
 # (commit time, how many commits have followed without a later time)
-Rank = Tuple[int, int]
+Rank = tuple[int, int]
 
 
 @lru_cache(maxsize=1)
@@ -45,14 +44,14 @@ def of_build() -> str:
     return f"{of_source()}.modified.{_digest()}" if modified else of_source()
 
 
-def _archived() -> Optional[Tuple[Rank, str]]:
+def _archived() -> tuple[Rank, str] | None:
     seconds, _, commit = ARCHIVED.partition(" ")
     return ((int(seconds), 0), commit) if seconds.isdecimal() else None
 
 
-def _checked_out() -> Optional[Tuple[Rank, str]]:
+def _checked_out() -> tuple[Rank, str] | None:
     """HEAD's rank and id. Each commit ranks above its parents, whatever their times are."""
-    ranks: Dict[str, Rank] = {}
+    ranks: dict[str, Rank] = {}
     found = None
     for line in _git("rev-list", "--timestamp", "--parents", "--topo-order", "--reverse", "HEAD", "--").splitlines():
         seconds, commit, *parents = line.split()
@@ -76,7 +75,7 @@ def _git(*words: str) -> str:
     argv = ["git", "--git-dir=.git", "--work-tree=.", "--no-optional-locks", "-c", "core.fsmonitor=", *words]
     try:
         done = subprocess.run(argv, cwd=TREE, env=environment, stdin=subprocess.DEVNULL, capture_output=True, timeout=GIT_SECONDS)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return "" if done.returncode else done.stdout.decode(errors="replace")
 

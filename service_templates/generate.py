@@ -13,7 +13,6 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Dict, Tuple
 
 import click
 from derived import by_snapshots
@@ -140,7 +139,7 @@ def _values(name: str, text: str) -> str:
 
 
 TEMPLATES = (*(file.stem for file in sorted((ROOT / "service_templates/sources").glob("*.conf"))), "folder-snapshots")
-MADE: Tuple[Tuple[str, Callable[[str], str]], ...] = (
+MADE: tuple[tuple[str, Callable[[str], str]], ...] = (
     *((f"service_templates/{tree}/{name}.conf", partial(_template, name, tree)) for name in TEMPLATES for tree in TREES),
     *((f"docs/templates/{name}.md", partial(_values, name)) for name in TEMPLATES),
     *((f"docs/systems/{name}.md", partial(keywords, name)) for name in SYSTEMS),
@@ -154,7 +153,7 @@ MADE: Tuple[Tuple[str, Callable[[str], str]], ...] = (
 )
 
 
-def stale() -> Dict[str, str]:
+def stale() -> dict[str, str]:
     """Files that are older than what they are made from, and the text that they should have."""
     now = {name: (ROOT / name).read_text(encoding="utf-8") if (ROOT / name).exists() else "" for name, _ in MADE}
     made = dict(now)

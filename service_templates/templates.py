@@ -24,7 +24,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents import v3
@@ -146,13 +145,13 @@ class _Systems:
     """The systems of a template, and the value that each of their keywords has there."""
 
     def __init__(self, source: str) -> None:
-        self._given: Dict[str, Dict[str, str]] = {}
+        self._given: dict[str, dict[str, str]] = {}
         for paragraph in source.split("\n\n"):
             system, given = _declared(paragraph)
             if system:
                 self._given[system] = given
 
-    def keyword(self, value: str) -> Optional[Keyword]:
+    def keyword(self, value: str) -> Keyword | None:
         """What a value of [env] is given to."""
         for system, given in self._given.items():
             for keyword in load_system(system).keywords:
@@ -222,13 +221,13 @@ class _Systems:
         return f"{PROGRAM} resource {system} {verb} --path {SERVICE}{sets}"
 
 
-def _declared(paragraph: str) -> Tuple[str, Dict[str, str]]:
+def _declared(paragraph: str) -> tuple[str, dict[str, str]]:
     """The system of a section, and keyword -> value, the fixed ones first. "" for a section that is none of ours."""
     system, words = (re.search(pattern, paragraph, re.MULTILINE) for pattern in (r"^type = @(\w+)$", r"^keywords = ?(.*)$"))
     return (system.group(1), _values(system.group(1), WORD.findall(words.group(1)))) if system and words else ("", {})
 
 
-def _values(system: str, words: list[str]) -> Dict[str, str]:
+def _values(system: str, words: list[str]) -> dict[str, str]:
     only = "only" in words
     given = dict(word.partition("=")[::2] for word in words if word != "only")
     names = [one.name for one in load_system(system).keywords if one.name != "path" and f"-{one.name}" not in given]
@@ -236,11 +235,11 @@ def _values(system: str, words: list[str]) -> Dict[str, str]:
     return dict(sorted(found.items(), key=lambda pair: "{" in pair[1]))
 
 
-def _section(given: Dict[str, str]) -> Iterator[str]:
+def _section(given: dict[str, str]) -> Iterator[str]:
     return (f"{name} = {value.strip(chr(34))}" for name, value in given.items())
 
 
-def _call(system: str, given: Dict[str, str]) -> Iterator[str]:
+def _call(system: str, given: dict[str, str]) -> Iterator[str]:
     """How agent 3 calls us."""
     words = []
     for name, value in given.items():
@@ -261,7 +260,7 @@ def _drivers(source: str) -> str:
     """The resource that says when a driver is missing."""
     parts = [part for part in source.split("\n\n") if not part.startswith("@3\n")]
     names = dict.fromkeys(f"ha{_declared(part)[0]}" for part in parts if _declared(part)[0])
-    stubs: Dict[str, Tuple[str, ...]] = {}
+    stubs: dict[str, tuple[str, ...]] = {}
     for name in names:
         # A system without a driver file of its own is an app.
         group = next((file.parent.name for file in STUBS.glob(f"*/{name}.py")), "app")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
@@ -22,9 +22,7 @@ DIRECTORY = Path("/run/osvc_ha")
 RECENT_SECONDS = 120.0
 
 
-def excuse_difference(
-    system: System[Any, Any, Any], config: Any, service: str, cluster: Cluster, actual: Any, host: Host
-) -> Optional[Health]:
+def excuse_difference(system: System[Any, Any, Any], config: Any, service: str, cluster: Cluster, actual: Any, host: Host) -> Health | None:
     """Return the status up, if the follower does all that is left, and its last check has converged. That follower is woken."""
     if system.follows is not Follows.EVERYTHING:
         return None

@@ -10,7 +10,6 @@ A system whose ports are not all in its keywords has a file ``ports.py``:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cluster import member_ports
@@ -28,7 +27,7 @@ WITH_PART = find_systems(PART)
 Keywords = Mapping[str, str]
 
 
-def read_restrictions(cluster: Cluster, host: Host) -> Tuple[List[Restriction], Dict[str, str]]:
+def read_restrictions(cluster: Cluster, host: Host) -> tuple[list[Restriction], dict[str, str]]:
     """Return the restrictions of the services that may run on this node, and the mistakes by service."""
     found = []
     mistakes = {}
@@ -41,7 +40,7 @@ def read_restrictions(cluster: Cluster, host: Host) -> Tuple[List[Restriction], 
     return found, mistakes
 
 
-def restrict_service(service: Object, cluster: Cluster, host: Host) -> List[Restriction]:
+def restrict_service(service: Object, cluster: Cluster, host: Host) -> list[Restriction]:
     """Return the restrictions of a service's label and of its members. ConfigError for a wrong label."""
     found = [read_restriction(service, cluster, list_listeners(cluster))]
     for system in member_ports.list_systems(service) if _is_real(cluster) else ():
@@ -90,9 +89,9 @@ def _list_resources(service: Object, system: str, cluster: Cluster) -> Sequence[
     return member_ports.list_resources(service, system, cluster.local, more)
 
 
-def _restrict_system(service: Object, system: str, resources: Sequence[Keywords], cluster: Cluster, host: Host) -> Optional[Restriction]:
-    ports: Set[int] = set()
-    peers: Set[str] = set()
+def _restrict_system(service: Object, system: str, resources: Sequence[Keywords], cluster: Cluster, host: Host) -> Restriction | None:
+    ports: set[int] = set()
+    peers: set[str] = set()
     for keywords in resources:
         if system in WITH_PART:
             own_ports, own_peers = _ask_system(service.path, system, keywords, host)
@@ -103,10 +102,10 @@ def _restrict_system(service: Object, system: str, resources: Sequence[Keywords]
     return restrict_members(service, system, ports, cluster, peers)
 
 
-def _ask_system(path: str, system: str, keywords: Keywords, host: Host) -> Tuple[Set[int], Set[str]]:
+def _ask_system(path: str, system: str, keywords: Keywords, host: Host) -> tuple[set[int], set[str]]:
     """While a server's configuration cannot be read, no server starts, and the one that runs keeps its rules."""
     try:
-        found: Tuple[Set[int], Set[str]] = load_part(system, PART).read_ports(path, keywords, host)
+        found: tuple[set[int], set[str]] = load_part(system, PART).read_ports(path, keywords, host)
     except ObserveError:
         last = [record for record in firewall.list_records(host) if record.path == f"{path}{OF_SYSTEM}{system}"]
         return {port for record in last for port in record.ports}, {source for record in last for source in record.networks}

@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+lazy from concurrent.futures import ThreadPoolExecutor
+lazy from threading import Event
 
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.types import full_path
@@ -47,10 +49,6 @@ def superseding(path: str) -> Iterator[None]:
     if before <= time.time_ns():
         yield
         return
-    # Not at the top: each status check imports this module.
-    from concurrent.futures import ThreadPoolExecutor
-    from threading import Event
-
     old = _content(file)
     ended = Event()
     # An agent can bring the old copy back before `om` has ended, so the date is set meanwhile.

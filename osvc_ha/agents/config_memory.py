@@ -13,7 +13,7 @@ import os
 from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Dict, Tuple
+from typing import Any
 from urllib.parse import quote
 
 import osvc_ha
@@ -27,7 +27,7 @@ LOG = LazyLog("osvc_ha.feed")
 DIRECTORY = Path("/run/osvc_ha/configs")
 LOCK_SECONDS = 0.5
 # The object's path in the agent's notation -> (mark, config).
-Configs = Mapping[str, Tuple[str, Sections]]
+Configs = Mapping[str, tuple[str, Sections]]
 
 
 class ConfigMemory:
@@ -41,9 +41,9 @@ class ConfigMemory:
         self._of = ""
         self._file = Path()
         # The marks in the file, as far as this process knows.
-        self._kept: Dict[str, str] = {}
+        self._kept: dict[str, str] = {}
 
-    def recall(self, agent: str, cluster: str, marks: Mapping[str, str]) -> Dict[str, Tuple[str, Sections]]:
+    def recall(self, agent: str, cluster: str, marks: Mapping[str, str]) -> dict[str, tuple[str, Sections]]:
         """Return the cached configs whose marks are still the same. Reads the file only once per cluster, and returns nothing after that.
 
         cluster: its id, or its name if it has no id; "" disables the cache. An empty mark matches nothing.
@@ -83,7 +83,7 @@ class ConfigMemory:
             self._host.replace(self._file, json.dumps({"of": self._of, "configs": now}), 0o600)
         self._kept = _marks(now)
 
-    def _read(self) -> Dict[str, Tuple[str, Sections]]:
+    def _read(self) -> dict[str, tuple[str, Sections]]:
         if not self._of or not _is_private(DIRECTORY) or not _is_private(self._file):
             return {}
         try:
@@ -108,18 +108,18 @@ def _code() -> str:
     package = Path(osvc_ha.__file__).parent
     try:
         return f"of {max(file.stat().st_mtime_ns for part in ('agents', 'cluster') for file in (package / part).glob('*.py'))}"
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return "of an unknown time"
 
 
-def _known(mark: Any, sections: Any) -> Tuple[str, Sections]:
+def _known(mark: Any, sections: Any) -> tuple[str, Sections]:
     """Check one entry of the file. TypeError when it is not a mark and a config."""
     if not isinstance(mark, str) or not isinstance(sections, dict) or not all(isinstance(keys, dict) for keys in sections.values()):
         raise TypeError("a mark and a config are expected")
     return mark, sections
 
 
-def _marks(configs: Configs) -> Dict[str, str]:
+def _marks(configs: Configs) -> dict[str, str]:
     return {path: mark for path, (mark, _) in configs.items()}
 
 

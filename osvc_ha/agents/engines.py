@@ -6,7 +6,7 @@ The client is imported where it is opened, because most status checks that load 
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Optional
+from typing import TYPE_CHECKING
 
 from osvc_ha.agents.om import node_section
 from osvc_ha.agents.sockets import find_agent
@@ -38,7 +38,7 @@ def open_engine_for_command(name: str, host: Host, seconds: float = SECONDS) -> 
     return Docker(host, seconds) if name == DOCKER and has_docker_socket(host) else open_engine(name, host, seconds)
 
 
-def _locate_networks(host: Host) -> Optional[str]:
+def _locate_networks(host: Host) -> str | None:
     """Return the agent's folder of networks; None without an agent. Podman sees only those of the folder that it is given."""
     with suppress(ConfigError, ObserveError):
         return node_section("cni", host).get("config") or NETWORKS[find_agent().agent]

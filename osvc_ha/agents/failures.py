@@ -9,7 +9,6 @@ import json
 import uuid
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Optional
 from urllib.parse import quote, unquote
 
 from osvc_ha.agents import raw, rest
@@ -101,7 +100,7 @@ def _set_state(path: str, state: str, host: Host) -> None:
         _post(socket, f"/api/instance/path/{quote(path)}/progress", {"state": state, "session_id": SESSION})
 
 
-def _post(socket: Path, route: str, document: Optional[Mapping[str, str]] = None) -> None:
+def _post(socket: Path, route: str, document: Mapping[str, str] | None = None) -> None:
     """The agent closes the connection without reading a body that it does not need."""
     status, body = ask(str(socket), "POST", route, rest.SECONDS, json.dumps(document).encode() if document else None)
     if status != 200:

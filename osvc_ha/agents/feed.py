@@ -12,7 +12,7 @@ import time
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_files import config_file
@@ -45,8 +45,8 @@ class SharedStatus:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._lock = threading.Lock()
-        self._left: Optional[Tuple[float, AgentSocket, Document]] = None
-        self._marked: Tuple[object, Mapping[str, str]] = (None, {})
+        self._left: tuple[float, AgentSocket, Document] | None = None
+        self._marked: tuple[object, Mapping[str, str]] = (None, {})
 
     def status(self, agent_socket: AgentSocket) -> Document:
         """Read the status. ObserveError when the agent does not answer."""
@@ -69,7 +69,7 @@ class SharedStatus:
         with self._lock:
             self._left = time.monotonic(), agent_socket, status
 
-    def take(self, agent_socket: AgentSocket) -> Optional[Document]:
+    def take(self, agent_socket: AgentSocket) -> Document | None:
         """Return the document that was left a moment ago. It can be taken once."""
         with self._lock:
             found = self._left
@@ -84,7 +84,7 @@ __all__ = ["Feed", "Reading", "local_name"]
 LOG = LazyLog("osvc_ha.feed")
 
 # Two of them are equal as long as nothing that a Cluster contains has changed.
-Reading = Tuple[Cluster, Mapping[str, str]]
+Reading = tuple[Cluster, Mapping[str, str]]
 
 
 class Feed:
@@ -100,9 +100,9 @@ class Feed:
         self._host = host
         self._memory = ConfigMemory(host)
         self._peers = PeerConfigs(host)
-        self._configs: Dict[str, Tuple[str, Sections]] = {}
+        self._configs: dict[str, tuple[str, Sections]] = {}
         self._marks: Mapping[str, str] = {}
-        self._sections: Dict[str, Sections] = {}
+        self._sections: dict[str, Sections] = {}
         self._objects = Objects()
         self._by_om = False
 
@@ -196,7 +196,7 @@ class Feed:
         about = about if agent == "2.1" else some(about, f"agent {agent} status: cluster", "config")
         self._configs.update(self._memory.recall(agent, str(about.get("id") or about.get("name") or ""), marks))
 
-    def _read_configs(self, agent_socket: AgentSocket, marks: Mapping[str, str]) -> Dict[str, Tuple[str, Sections]]:
+    def _read_configs(self, agent_socket: AgentSocket, marks: Mapping[str, str]) -> dict[str, tuple[str, Sections]]:
         """Map each path to (mark, config). After a time-out, only configs that were never read are requested: each would take as long."""
         configs = {}
         timed_out = False
@@ -213,7 +213,7 @@ class Feed:
                 timed_out = is_time_out(error)
         return configs
 
-    def _config(self, agent_socket: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
+    def _config(self, agent_socket: AgentSocket, path: str, mark: str) -> tuple[str, Sections]:
         source = raw if agent_socket.agent == "2.1" else rest
         before = self._configs.get(path)
         if is_of_peers(mark):
@@ -249,7 +249,7 @@ def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Section
     return add_last_heard(cluster_from_v3(status, configs, local_name()), status)
 
 
-def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:
+def _words(keywords: Mapping[str, Any]) -> dict[str, Any]:
     """Convert evaluated lists to the notation of a config."""
     return {key: shlex.join(map(str, value)) if isinstance(value, (list, tuple, set)) else value for key, value in keywords.items()}
 
@@ -295,7 +295,7 @@ def is_unsettled(status: Mapping[str, Any], cluster: Cluster, asked: float, now:
     return age < LEAST or (age < MOST and _has_gaps(cluster))
 
 
-def _started(status: Mapping[str, Any], cluster: Cluster) -> Optional[float]:
+def _started(status: Mapping[str, Any], cluster: Cluster) -> float | None:
     """When this node's daemon started, in seconds since the epoch."""
     if cluster.agent == "2.1":
         created = status["monitor"].get("created")

@@ -16,7 +16,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Deque, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING
 from urllib.parse import urlencode
 
 from osvc_ha.agents import raw
@@ -73,11 +73,11 @@ class ChangeDetector:
         self._lost = lost
         self._reader = reader
         self._wake = wake
-        self._last: Optional[Reading] = None
+        self._last: Reading | None = None
         self.failures = 0
         self.cost = 0.0
         self.ours = False
-        self.peers: Tuple[str, ...] = ()
+        self.peers: tuple[str, ...] = ()
 
     def look(self, agent_socket: AgentSocket) -> bool:
         """Check, and wake the follower after a difference or a failure. HaError when the agent does not answer."""
@@ -106,7 +106,7 @@ class ChangeDetector:
         self._lost()
 
 
-def _instances_here(cluster: Cluster) -> Dict[str, Optional[Instance]]:
+def _instances_here(cluster: Cluster) -> dict[str, Instance | None]:
     return {path: found.instances.get(cluster.local) for path, found in cluster.objects.items()}
 
 
@@ -134,10 +134,10 @@ MOST_CALLS = 6
 
 def follow_polls(host: Host, agent_socket: AgentSocket, detector: ChangeDetector, bell: Bell) -> None:
     """Run until the bell ends it, or another agent takes over. HaError when the agent does not answer."""
-    seen: Optional[Tuple[object, ...]] = None
+    seen: tuple[object, ...] | None = None
     close_until = backstop = 0.0
     # The minimum of the last costs counts: on a busy machine a question takes longer than its CPU time.
-    costs: Deque[float] = deque(maxlen=RECENT)
+    costs: deque[float] = deque(maxlen=RECENT)
     calls = Calls(host, agent_socket.socket)
     while not bell.ended and not moved(agent_socket):
         began = time.monotonic()
@@ -164,8 +164,8 @@ class Calls:
     def __init__(self, host: Host, socket: Path) -> None:
         self._host = host
         self._socket = socket
-        self._due: List[float] = []
-        self._made: Deque[float] = deque([-1.0] * MOST_CALLS, maxlen=MOST_CALLS)
+        self._due: list[float] = []
+        self._made: deque[float] = deque([-1.0] * MOST_CALLS, maxlen=MOST_CALLS)
 
     def plan(self, now: float) -> None:
         """Schedule calls after a change here. The next scheduled call stays, otherwise constant changes would postpone it for ever."""
@@ -245,9 +245,9 @@ class Events:
     def __init__(self) -> None:
         self.last_at = 0.0
         self._rest = b""
-        self._id: Optional[int] = None
+        self._id: int | None = None
         self._news_at = -math.inf
-        self._routine: Dict[Tuple[bytes, str, str], List[object]] = {}
+        self._routine: dict[tuple[bytes, str, str], list[object]] = {}
 
     @property
     def cut(self) -> bool:
@@ -290,7 +290,7 @@ class Events:
             said = json.loads(data)
             subject = (kind, str(said["path"]), str(said["node"]))
             values = [said[part].get(name) for name in names]
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return False
         before = self._routine.get(subject)
         self._routine[subject] = values
@@ -307,7 +307,7 @@ class Pace:
         self._least = CLOSEST
         # When the checks so far are within their share.
         self._paid = now
-        self._costs: Deque[float] = deque(maxlen=RECENT)
+        self._costs: deque[float] = deque(maxlen=RECENT)
         self.at = now
 
     def heard(self, now: float) -> None:
@@ -375,7 +375,7 @@ class _Ear:
         self._stream = stream
         self._bell = bell
         self._events = Events()
-        self._trouble: Optional[Exception] = None
+        self._trouble: Exception | None = None
 
     def heard(self) -> float:
         """Return when the last event ended (time.monotonic). Raises the error that ended the listening."""
@@ -419,7 +419,7 @@ END_SECONDS = 5.0
 
 
 @contextlib.contextmanager
-def follow_agent(host: Host, wake: Wake, shared_status: Optional[SharedStatus] = None, lost: Wake = lambda: None) -> Iterator[Wake]:
+def follow_agent(host: Host, wake: Wake, shared_status: SharedStatus | None = None, lost: Wake = lambda: None) -> Iterator[Wake]:
     """While the context lasts, call ``wake`` soon after the agent reports a change of placement.
 
     Yields a function that causes closer looks for one second. Call it when a change is known from elsewhere (a hook, a driver), because
@@ -442,7 +442,7 @@ Follow = Callable[[Host, AgentSocket, ChangeDetector, Bell], None]
 
 
 class _Follower:
-    def __init__(self, host: Host, detector: ChangeDetector, bell: Bell, ways: Dict[str, Follow]) -> None:
+    def __init__(self, host: Host, detector: ChangeDetector, bell: Bell, ways: dict[str, Follow]) -> None:
         self._host = host
         self._bell = bell
         self._ways = ways

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
-from typing import Any, List, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -41,9 +41,9 @@ def has_certificates(system: str) -> bool:
     return system in find_systems(PART)
 
 
-def list_certificates(system: AnySystem, config: Any, cluster: Cluster, host: Host) -> Tuple[Certificate, ...]:
+def list_certificates(system: AnySystem, config: Any, cluster: Cluster, host: Host) -> tuple[Certificate, ...]:
     """Return the certificates that a resource serves or uses on this node, the one that expires first at the front."""
-    found: List[Certificate] = []
+    found: list[Certificate] = []
     if has_certificates(system.name):
         # The status names such an error itself, for example a node without an address.
         with suppress(HaError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Dict, FrozenSet, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.monitors import at, reports_in
@@ -29,7 +29,7 @@ class Hearing(NamedTuple):
     """Holds what the daemon knows of each node, always with its own, and the arbitrators' votes. is_whole: it misses no node."""
 
     words: Mapping[str, Word]
-    votes: Tuple[int, int]
+    votes: tuple[int, int]
     is_whole: bool = True
 
 
@@ -67,9 +67,9 @@ def read_hearing_of_2(status: Mapping[str, Any], local: str, oldest: float) -> H
     return Hearing(words, reports[local].votes if local in reports else (0, 0), is_whole)
 
 
-def _read_last_beats(status: Mapping[str, Any]) -> Dict[str, float]:
+def _read_last_beats(status: Mapping[str, Any]) -> dict[str, float]:
     """Map each peer to when a receiver of agent 2.1 last heard it."""
-    beats: Dict[str, float] = {}
+    beats: dict[str, float] = {}
     for thread in (name for name in status if name.startswith("hb#") and name.endswith(".rx")):
         peers = at(status, thread, "peers")
         for peer in peers:
@@ -87,8 +87,8 @@ class Hearsay:
         self._asking = Thread()
         self._asked_at = -math.inf
         # The nodes that this one knew when it asked, and the answers by peer.
-        self._known: FrozenSet[str] = frozenset()
-        self._answers: Dict[str, FrozenSet[str]] = {}
+        self._known: frozenset[str] = frozenset()
+        self._answers: dict[str, frozenset[str]] = {}
 
     def complete(self, hearing: Hearing, timeout: float) -> Hearing:
         """Return the hearing with the answers that have come. It never waits for one."""
@@ -105,7 +105,7 @@ class Hearsay:
             self._asking.start()
         return hearing._replace(words={name: word._replace(hears=answers.get(name)) for name, word in hearing.words.items()})
 
-    def _ask_peers(self, peers: FrozenSet[str], timeout: float, answers: Dict[str, FrozenSet[str]]) -> None:
+    def _ask_peers(self, peers: frozenset[str], timeout: float, answers: dict[str, frozenset[str]]) -> None:
         for peer in sorted(peers):
             with suppress(HaError):
                 beats = _read_last_beats(Om("2.1", "om", self._host).status(peer))

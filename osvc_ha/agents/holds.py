@@ -6,7 +6,6 @@ import os
 import threading
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.jobs.process import DIRECTORY
 from osvc_ha.agents.om_commands import act_on_instance
@@ -36,7 +35,7 @@ def locate_flag(key: str) -> Path:
     return find_var_directory() / folder / "frozen"
 
 
-def _stat_flag(key: str) -> Optional[os.stat_result]:
+def _stat_flag(key: str) -> os.stat_result | None:
     try:
         return locate_flag(key).stat()
     except FileNotFoundError:
@@ -53,7 +52,7 @@ def is_held(key: str) -> bool:
     return find_held_since(key) is not None
 
 
-def find_held_since(key: str) -> Optional[float]:
+def find_held_since(key: str) -> float | None:
     """Return since when the cluster's orders may have missed this node; None without a hold."""
     flag = _stat_flag(key)
     return flag.st_atime if flag and flag.st_mtime == HELD_AT else None

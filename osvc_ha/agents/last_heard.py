@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.cluster.reading import some
@@ -12,7 +12,7 @@ from osvc_ha.cluster.types import Cluster
 
 WHERE = "the agent's status"
 # The node that has listened, and the time by its clock. An agent that has started later has no time.
-Heard = Tuple[str, Optional[float]]
+Heard = tuple[str, float | None]
 
 
 def add_last_heard(cluster: Cluster, status: Mapping[str, Any]) -> Cluster:
@@ -23,7 +23,7 @@ def add_last_heard(cluster: Cluster, status: Mapping[str, Any]) -> Cluster:
     read_times = _read_times_of_v2 if cluster.agent == "2.1" else _read_times_of_v3
     nodes = dict(cluster.nodes)
     for node in gone:
-        last_heard: Dict[str, float] = {}
+        last_heard: dict[str, float] = {}
         for listener, time in read_times(cluster, status, node.name):
             if time:
                 last_heard[listener] = max(time, last_heard.get(listener, time))

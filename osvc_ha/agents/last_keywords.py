@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Container, Iterator, Mapping
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
@@ -35,7 +35,7 @@ class Memory(NamedTuple):
         """The directory of the service."""
         return DIRECTORY / quote(self.service, safe="")
 
-    def in_force(self, given: Mapping[str, str]) -> Tuple[Mapping[str, str], str]:
+    def in_force(self, given: Mapping[str, str]) -> tuple[Mapping[str, str], str]:
         """Return the given keywords if they are valid, else the last valid ones and a warning. ConfigError without valid ones."""
         try:
             self.system.parse(given)
@@ -50,7 +50,7 @@ class Memory(NamedTuple):
         """Are these the remembered keywords?"""
         return bool(self.rid) and self.read() == given
 
-    def keep(self, given: Mapping[str, str], services: Optional[Container[str]] = None) -> None:
+    def keep(self, given: Mapping[str, str], services: Container[str] | None = None) -> None:
         """Remember valid keywords. A full disk is no error. services: the existing ones; the memory of any other is removed."""
         if not self.rid or self.has(given):
             return
@@ -73,11 +73,11 @@ class Memory(NamedTuple):
     def _keywords_file(self) -> Path:
         return self.folder / f"{self.system.name}@{quote(self.rid, safe='')}.json"
 
-    def read(self) -> Optional[Dict[str, str]]:
+    def read(self) -> dict[str, str] | None:
         """Return the remembered keywords; None without valid ones."""
         try:
             found = json.loads(self.host.read(self._keywords_file) or "null")
-        except (ObserveError, ValueError):
+        except ObserveError, ValueError:
             return None
         if not isinstance(found, dict):
             return None
@@ -90,7 +90,7 @@ class Memory(NamedTuple):
         return last
 
 
-def list_remembered(systems: Collection[str], host: Host) -> Iterator[Tuple[AnySystem, Any]]:
+def list_remembered(systems: Collection[str], host: Host) -> Iterator[tuple[AnySystem, Any]]:
     """Yield the system and the config of each resource of these systems that has run on this node."""
     for service in host.names(DIRECTORY):
         for file in host.names(DIRECTORY / service):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.cluster.freezes import NODE, Flag, Report
@@ -12,7 +12,7 @@ from osvc_ha.cluster.reading import actor_path
 Entry = Mapping[str, Any]
 
 
-def reports_in(agent: str, document: Entry, origin: str) -> Dict[str, Report]:
+def reports_in(agent: str, document: Entry, origin: str) -> dict[str, Report]:
     """Map node to its report. origin: the node whose agent has made the document. What a node has not told is left empty."""
     entries = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
     if agent != "2.1":
@@ -40,7 +40,7 @@ def _of_3(entry: Entry) -> Report:
     return _report(at(entry, "status"), at(entry, "monitor"), instances, "state", "_at")
 
 
-def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, Entry]], state: str, suffix: str) -> Report:
+def _report(status: Entry, monitor: Entry, instances: Mapping[str, tuple[Entry, Entry]], state: str, suffix: str) -> Report:
     """state, suffix: the agent's word for a monitor's state, and what it appends to the names of times."""
     services = {path: instance for path, instance in instances.items() if path}
 
@@ -66,15 +66,15 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, 
     )
 
 
-def _list_warnings(resources: Entry) -> Dict[str, Tuple[str, ...]]:
+def _list_warnings(resources: Entry) -> dict[str, tuple[str, ...]]:
     return {rid: tuple(text for level, text in _lines({rid: resources[rid]}) if level != "info") for rid in resources}
 
 
-def _list_down(resources: Entry) -> Tuple[str, ...]:
+def _list_down(resources: Entry) -> tuple[str, ...]:
     return tuple(rid for rid in resources if at(resources, rid).get("status") == "down" and not at(resources, rid).get("optional"))
 
 
-def _lines(resources: Entry) -> Iterator[Tuple[str, str]]:
+def _lines(resources: Entry) -> Iterator[tuple[str, str]]:
     """(level, text). Agent 2.1 writes both into one string."""
     for rid in resources:
         for line in at(resources, rid).get("log") or ():

@@ -10,7 +10,9 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
+lazy import configparser
+lazy import shutil
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.config_files import CLUSTER, superseding
@@ -39,14 +41,11 @@ def holds_agent_2(root: Path) -> bool:
     return (root / "opensvc" / "core").is_dir()
 
 
-def find_om(host: Host, root: Path) -> Optional[Om]:
+def find_om(host: Host, root: Path) -> Om | None:
     """Return this node's ``om``; None without an agent. root: the directory of agent 2.1 (OSVC_ROOT_PATH).
 
     ConfigError when it belongs to neither agent, ObserveError when it does not answer.
     """
-    # Not at the top: a status check asks the socket.
-    import shutil
-
     program = shutil.which("om")
     if program is None:
         return None
@@ -86,15 +85,15 @@ class Om:
         """
         return parse_json(self._ask("status", *(("--server", server) if server else ())), f"agent {self.version} status")
 
-    def cluster_config(self) -> Dict[str, Dict[str, str]]:
+    def cluster_config(self) -> dict[str, dict[str, str]]:
         """Map section -> keyword -> value as written, without the cluster's secrets."""
         return self._read_config("cluster")
 
-    def read_node_config(self) -> Dict[str, Dict[str, str]]:
+    def read_node_config(self) -> dict[str, dict[str, str]]:
         """Return this node's own config in the same form."""
         return self._read_config("node")
 
-    def _read_config(self, owner: str) -> Dict[str, Dict[str, str]]:
+    def _read_config(self, owner: str) -> dict[str, dict[str, str]]:
         text = self._ask(f"{owner}_config")
         what = f"agent {self.version} {owner} config"
         found = sections_in(text, what) if self.version == "3" else _from_json(text, what)
@@ -177,17 +176,15 @@ class Om:
             raise ApplyError(f"{self._program} {' '.join(words)}: {done.words}")
 
 
-def _from_json(text: str, what: str) -> Dict[str, Dict[str, str]]:
+def _from_json(text: str, what: str) -> dict[str, dict[str, str]]:
     # "metadata" describes the object and is not a section of its config.
     found = parse_json(text, what)
     return {str(name): strings(keys) for name, keys in found.items() if isinstance(keys, Mapping) and name != "metadata"}
 
 
-def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
+def sections_in(text: str, what: str) -> dict[str, dict[str, str]]:
     """Return a config file of the agents. ObserveError names ``what`` it is."""
     # Treat DEFAULT as a normal section that the others do not inherit from.
-    import configparser
-
     parser = configparser.RawConfigParser(default_section="", strict=False, delimiters=("=",), inline_comment_prefixes=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign]
     try:
@@ -197,16 +194,16 @@ def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
     return {section: dict(parser.items(section)) for section in parser.sections()}
 
 
-def read_node_files(host: Host) -> Dict[str, Dict[str, str]]:
+def read_node_files(host: Host) -> dict[str, dict[str, str]]:
     """Return the cluster's config with this node's keywords above its own. Unevaluated."""
-    found: Dict[str, Dict[str, str]] = {}
+    found: dict[str, dict[str, str]] = {}
     for file in NODE_FILES:
         for name, keys in sections_in(host.read(Path(file)) or "", file).items():
             found.setdefault(name, {}).update(keys)
     return found
 
 
-def node_section(name: str, host: Host) -> Dict[str, str]:
+def node_section(name: str, host: Host) -> dict[str, str]:
     """Return a section of this node's config, with the cluster's keywords where the node has none. Unevaluated."""
     return read_node_files(host).get(name, {})
 
@@ -218,7 +215,7 @@ SECONDS = 10.0
 Configs = Callable[[Sequence[str]], Mapping[str, Sections]]
 
 
-def reading(host: Host) -> Tuple[str, Mapping[str, Any], Configs]:
+def reading(host: Host) -> tuple[str, Mapping[str, Any], Configs]:
     """Return (agent, status document, function that reads configs by path). ObserveError when ``om`` is missing or fails."""
     try:
         # Try 3 first: it answers in 0.04 s, while 2.1 needs 0.5 s to reject the command.
@@ -247,7 +244,7 @@ def _configs(host: Host, agent: str, paths: Sequence[str]) -> Mapping[str, Secti
     """Read all configs with one command. Returns them by path."""
     selector = ",".join(paths)
     if agent == "3":
-        items: Dict[str, List[Mapping[str, Any]]] = {path: [] for path in paths}
+        items: dict[str, list[Mapping[str, Any]]] = {path: [] for path in paths}
         for item in rest.keywords_in(_read_json(host, (selector, "config", "get", "-o", "json")), "om config"):
             items.setdefault(str(item.get("object")), []).append(item)
         return {path: rest.sections(found) for path, found in items.items() if found}

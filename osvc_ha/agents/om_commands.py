@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import List, Optional
 
 from osvc_ha.agents.config_files import superseding
 from osvc_ha.agents.om_calls import attempt_om, is_queued, is_taken, reason_of, run_om
@@ -29,7 +28,7 @@ def set_keywords(path: str, values: Sequence[str], agent: str, host: Host, secon
         run_om(list_words(agent, "service_set", *values, path=path), host, seconds)
 
 
-def order_switch(path: str, to: str, host: Host) -> Optional[str]:
+def order_switch(path: str, to: str, host: Host) -> str | None:
     """Order a service's move to a node, and do not wait for it. Return why the agent refuses; None if it has the order."""
     done = attempt_om((short(path), "switch", "--to", to), host, ORDER_SECONDS)
     if not done.code or is_queued(reason_of(done)):
@@ -37,13 +36,13 @@ def order_switch(path: str, to: str, host: Host) -> Optional[str]:
     return reason_of(done)
 
 
-def switch_service(path: str, to: Optional[str], host: Host, seconds: int, spare_seconds: float) -> None:
+def switch_service(path: str, to: str | None, host: Host, seconds: int, spare_seconds: float) -> None:
     """Move a service to a node, or to the one that the agents choose. `om` waits for ``seconds``, and we for ``spare_seconds`` more."""
     choice = ("--to", to) if to else ()
     run_om((short(path), "switch", *choice, "--wait", "--time", f"{seconds}s"), host, seconds + spare_seconds)
 
 
-def repeat_failed_order(path: str, order: str, host: Host) -> List[str]:
+def repeat_failed_order(path: str, order: str, host: Host) -> list[str]:
     """End a service's failed order, clear the failure, and give `provision` or `start` again. Return the commands."""
     commands = [(path.removeprefix("root/"), word) for word in ("abort", "clear", order)]
     for words in commands:
@@ -68,7 +67,7 @@ def read_schedules(paths: Sequence[str], agent: str, host: Host) -> str:
     return attempt_om(("svc", *WORDS[agent]["schedules"], "-s", ",".join(paths)), host, READ_SECONDS).out
 
 
-def read_cluster_certificate(host: Host) -> Optional[str]:
+def read_cluster_certificate(host: Host) -> str | None:
     """Return the certificate that agent 3 stores for the cluster; None if it cannot be read."""
     try:
         return run_om((CERTIFICATE, "key", "decode", "--name", "certificate"), host, READ_SECONDS)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import List
 
 from osvc_ha.agents.om_calls import attempt_om, reason_of
 from osvc_ha.cluster.agent_words import spell_words
@@ -29,6 +28,6 @@ def run_om_on(peer: Peer, words: Sequence[str]) -> None:
 
 
 @answerable
-def attempt_om_here(host: Host, words: List[str], seconds: float) -> Completed:
+def attempt_om_here(host: Host, words: list[str], seconds: float) -> Completed:
     """Run ``om`` for the node that asks."""
     return attempt_om(words, host, seconds)

@@ -11,7 +11,6 @@ from contextlib import suppress
 from copy import copy
 from functools import partial
 from itertools import count
-from typing import Dict, Optional
 
 from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.monitors import reports_in
@@ -117,15 +116,15 @@ class Orders:
         own.host = Host()
         return own
 
-    def reach(self, node: str, seconds: Optional[float] = None) -> Peer:
+    def reach(self, node: str, seconds: float | None = None) -> Peer:
         """Return a node that can be asked. seconds: in place of the time limit for each step."""
         return Peer(node, node == self.local, self.host, seconds or self.seconds)
 
-    def attempt(self, argv: Sequence[str], seconds: Optional[float] = None) -> Completed:
+    def attempt(self, argv: Sequence[str], seconds: float | None = None) -> Completed:
         """Run a program on this node. seconds: in place of the time limit for each step."""
         return self.host.run(argv, seconds or self.seconds)
 
-    def run(self, argv: Sequence[str], seconds: Optional[float] = None) -> str:
+    def run(self, argv: Sequence[str], seconds: float | None = None) -> str:
         """Return the output of a program of this node that has to succeed."""
         done = self.attempt(argv, seconds)
         if done.code:
@@ -170,7 +169,7 @@ class Orders:
         self.given.append(spell_words(words))
         self.host.wait(is_known, self.seconds, EVERY)
 
-    def _show_states(self, path: str) -> Dict[str, str]:
+    def _show_states(self, path: str) -> dict[str, str]:
         """Return the state of each node's instance, and show them when they have changed."""
         instances = sorted(self.read().object(path).instances.items())
         states = {node: instance.avail if instance.state == "idle" else instance.state for node, instance in instances}

@@ -7,7 +7,7 @@ reading: the last known config stays in use, and the question has a pause.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Dict, Set, Tuple
+from typing import Any
 
 from osvc_ha.cluster.reading import actor_path
 from osvc_ha.cluster.types import Sections
@@ -21,9 +21,9 @@ SECONDS = 1.0
 PAUSE = 10.0
 
 
-def peer_marks(reported: Iterable[Tuple[str, Any]], local: str) -> Dict[str, str]:
+def peer_marks(reported: Iterable[tuple[str, Any]], local: str) -> dict[str, str]:
     """Map path to mark, from (path, what a node says about its config). Any of them may answer, so the mark has every node's checksum."""
-    sums: Dict[str, Set[str]] = {}
+    sums: dict[str, set[str]] = {}
     for path, about in reported:
         scope = about.get("scope") if isinstance(about, Mapping) else None
         if isinstance(scope, list) and local not in scope and actor_path(path):
@@ -42,9 +42,9 @@ class PeerConfigs:
     def __init__(self, host: Host) -> None:
         self._host = host
         # Path -> when to ask again. "" stands for all paths.
-        self._paused: Dict[str, float] = {}
+        self._paused: dict[str, float] = {}
 
-    def config(self, path: str, mark: str, before: Tuple[str, Sections], ask: Callable[[], Sections]) -> Tuple[str, Sections]:
+    def config(self, path: str, mark: str, before: tuple[str, Sections], ask: Callable[[], Sections]) -> tuple[str, Sections]:
         """Return (mark, config); ``before`` while no peer answers."""
         began = self._host.monotonic()
         if before[0] == mark or any(began < self._paused.get(key, began) for key in (path, "")):

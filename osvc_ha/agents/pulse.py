@@ -12,7 +12,6 @@ import struct
 import threading
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 from urllib.parse import urlencode
 
 from osvc_ha.agents import rest
@@ -42,13 +41,13 @@ class Pulse:
         # The daemon that has listened last: its pid, its state, and the CPU that it had taken at the last check.
         self._pid = 0
         self._state = "idle"
-        self._work: Tuple[object, ...] = ()
+        self._work: tuple[object, ...] = ()
         # The last sign of life of a daemon that has replaced another and is still beginning.
-        self._begun_at: Optional[float] = None
+        self._begun_at: float | None = None
         # The daemon that has told its peers of a restart or a stop.
-        self._announcer: Optional[int] = None
+        self._announcer: int | None = None
         self._listener = threading.Thread()
-        self._hearing: Optional[Hearing] = None
+        self._hearing: Hearing | None = None
         self._heard_at = -math.inf
 
     @property
@@ -76,14 +75,14 @@ class Pulse:
         self._work = processes.read_ticks(self._pid, self._host)
         return bool(self._work) and self._work[:1] == before[:1] and self._work != before
 
-    def _ask_daemon(self, timeout: float, closely: bool, seconds: float) -> Optional[Hearing]:
+    def _ask_daemon(self, timeout: float, closely: bool, seconds: float) -> Hearing | None:
         try:
             agent = find_agent()
             # A new daemon listens before it answers, and while the last one is still ending.
             if not self._pid or not self._host.alive(self._pid) or self._announcer is not None:
                 self._note_daemon(_find_listener(agent.socket))
             hearing = self._read_hearing(agent, timeout, closely, seconds)
-        except (HaError, OSError):
+        except HaError, OSError:
             return None
         self._work = processes.read_ticks(self._pid, self._host)
         self._state = hearing.words[local_name()].state
@@ -118,7 +117,7 @@ class Pulse:
         self._heard_at = self._host.monotonic()
         return self._hearing
 
-    def _list_states(self, agent: AgentSocket) -> Dict[str, str]:
+    def _list_states(self, agent: AgentSocket) -> dict[str, str]:
         items = rest.get(self._host, agent.socket, "/api/node", seconds=ASK_SECONDS).get("items") or ()
         return {str(at(item, "meta").get("node")): str(at(item, "data", "monitor").get("state", "")) for item in items}
 

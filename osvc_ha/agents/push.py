@@ -13,8 +13,8 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Callable, Dict, FrozenSet, Optional, Tuple
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.om_calls import attempt_om
@@ -43,7 +43,7 @@ UP_MIX = "stdby up with up"
 DOWN_MIX = "stdby up with down"
 
 # Any other pair of different statuses is a warning.
-PAIRS: Mapping[FrozenSet[str], str] = {
+PAIRS: Mapping[frozenset[str], str] = {
     frozenset((UP, STDBY_UP)): UP_MIX,
     frozenset((UP, UP_MIX)): UP_MIX,
     frozenset((STDBY_UP, UP_MIX)): UP_MIX,
@@ -69,9 +69,9 @@ def standby(word: str, is_standby: bool) -> str:
     return {UP: STDBY_UP, DOWN: STDBY_DOWN}.get(word, word) if is_standby else word
 
 
-def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
+def recomputed(instance: Mapping[str, Any]) -> dict[str, Any]:
     """Return the status_group, avail, optional and overall for the present resources of an instance."""
-    groups: Dict[str, str] = dict.fromkeys(instance.get("status_group") or {}, NA)
+    groups: dict[str, str] = dict.fromkeys(instance.get("status_group") or {}, NA)
     avail = optional = overall = NA
     for rid, resource in _counted(instance):
         word = str(resource.get("status", UNDEF))
@@ -97,7 +97,7 @@ def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
     return {"status_group": reported, "avail": avail, "optional": optional, "overall": _agent_word(overall)}
 
 
-def _counted(instance: Mapping[str, Any]) -> Iterable[Tuple[str, Mapping[str, Any]]]:
+def _counted(instance: Mapping[str, Any]) -> Iterable[tuple[str, Mapping[str, Any]]]:
     resources = instance.get("resources") or {}
     return [
         (rid, resource)
@@ -148,7 +148,7 @@ def pushing(host: Host) -> Iterator[Push]:
         thread.join()
 
 
-def push(host: Host, path: str, resources: Resources, seen_at: Optional[float] = None) -> bool:
+def push(host: Host, path: str, resources: Resources, seen_at: float | None = None) -> bool:
     """Report the status of resources (rid -> Health) of this node's instance. False when there is nothing to report.
 
     seen_at: when they were read, in seconds since the epoch; a newer evaluation by the agent has precedence. Nothing is reported during an
@@ -175,7 +175,7 @@ def _tell(host: Host, agent_socket: AgentSocket, path: str, resources: Resources
     return True
 
 
-def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[Dict[str, Any]]:
+def with_healths(instance: Mapping[str, Any], resources: Resources) -> dict[str, Any] | None:
     """Return an instance's status of agent 2.1 with these resources in it; None when only facts have changed.
 
     Facts change constantly (for example a replica's lag), and each report wakes every node.
@@ -185,7 +185,7 @@ def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[
     if all(_verdict(now[rid]) == _verdict(before[rid]) for rid in before):
         return None
     # The monitor adds this part itself (daemon/handlers/object/status/post.py).
-    changed: Dict[str, Any] = {key: value for key, value in instance.items() if key not in ("monitor", "csum")}
+    changed: dict[str, Any] = {key: value for key, value in instance.items() if key not in ("monitor", "csum")}
     changed["resources"] = now
     changed.update(recomputed(changed))
     # Any new value works: the agent's collector thread only compares it.
@@ -194,7 +194,7 @@ def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[
     return changed
 
 
-def _verdict(reported: Mapping[str, Any]) -> Tuple[object, ...]:
+def _verdict(reported: Mapping[str, Any]) -> tuple[object, ...]:
     return reported.get("status"), [line for line in reported.get("log") or () if not str(line).startswith("info:")]
 
 
@@ -239,12 +239,12 @@ def _says(reported: Mapping[str, Any], health: Health) -> bool:
 class _Pusher:
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._waiting: Dict[str, Tuple[Resources, float]] = {}
+        self._waiting: dict[str, tuple[Resources, float]] = {}
         # The last report for which agent 3 was asked, and when (time.monotonic).
-        self._asked: Dict[str, Tuple[Resources, float]] = {}
+        self._asked: dict[str, tuple[Resources, float]] = {}
         # When agent 2.1's next evaluation is due (time.monotonic), and when the last one was requested.
-        self._due: Dict[str, float] = {}
-        self._evaluated: Dict[str, float] = {}
+        self._due: dict[str, float] = {}
+        self._evaluated: dict[str, float] = {}
         self._ready = threading.Condition()
         self._ended = False
         self._failed = False
@@ -272,7 +272,7 @@ class _Pusher:
             for path in [path for path, due in self._due.items() if time.monotonic() >= due]:
                 self._evaluate(path)
 
-    def _left(self) -> Optional[float]:
+    def _left(self) -> float | None:
         """Return the seconds until the next evaluation is due; None if there is none."""
         return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.agents import peer_configs
 from osvc_ha.agents.sockets import READ_SECONDS
@@ -31,7 +31,7 @@ def status(host: Host, raw: Path) -> Mapping[str, Any]:
     return ask(host, raw, "daemon_status", {}, seconds=READ_SECONDS)
 
 
-def mark(host: Host, raw: Path) -> Tuple[object, ...]:
+def mark(host: Host, raw: Path) -> tuple[object, ...]:
     """Return a value that stays the same as long as nothing has changed, apart from heartbeats and resource usage.
 
     The cheapest such question.
@@ -45,13 +45,13 @@ def mark(host: Host, raw: Path) -> Tuple[object, ...]:
     return stamps, tuple(_heard(document))
 
 
-def tells_nothing(found: Tuple[object, ...]) -> bool:
+def tells_nothing(found: tuple[object, ...]) -> bool:
     """Does this value come from a node without peers, so that it never changes?"""
     stamps = found[0]
     return isinstance(stamps, tuple) and len(stamps) < 2
 
 
-def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
+def _heard(document: Mapping[str, Any]) -> list[tuple[object, ...]]:
     """Return the heartbeat receivers, their states, and the nodes they hear."""
     return [
         (key, thread.get("state"), *((peer, seen.get("beating")) for peer, seen in peers.items() if isinstance(seen, dict)))
@@ -60,7 +60,7 @@ def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
     ]
 
 
-def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
+def marks(document: Mapping[str, Any], local: str) -> dict[str, str]:
     """Map each path to a mark that changes with the config, for services and volumes."""
     return marks_of(reported_configs(document), local)
 
@@ -74,7 +74,7 @@ def reported_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, A
     }
 
 
-def marks_of(reported: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, str]:
+def marks_of(reported: Mapping[str, Mapping[str, Any]], local: str) -> dict[str, str]:
     """Return the marks from ``reported_configs``: checksum and file time. The time also changes when a config is edited and restored."""
     own = {
         path: f"{about['csum']} {about.get('updated')}" if about.get("csum") else ""

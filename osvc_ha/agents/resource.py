@@ -9,7 +9,7 @@ import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from osvc_ha.agents import servers, steps
@@ -98,7 +98,7 @@ class Resource:
         """
         return self.system.parse(self._said())
 
-    def _said(self) -> Dict[str, str]:
+    def _said(self) -> dict[str, str]:
         given = {name: value for name, value in self.given.items() if value != ""}
         if any(keyword.name == "path" for keyword in self.system.keywords):
             given.setdefault("path", self.path)
@@ -167,7 +167,7 @@ class Resource:
 
         open_after_unprovision(self.path, self.system.name, self._said(), self.host)
 
-    def _await_purge(self, before: Cluster) -> Optional[Cluster]:
+    def _await_purge(self, before: Cluster) -> Cluster | None:
         """Return the cluster if the other instances have turned out to go too; None otherwise.
 
         The nodes begin a purge at their own pace. So the first one may have refused to leave members that only seemed to stay.
@@ -188,7 +188,7 @@ class Resource:
         """Return the steps that ``do`` would take now. HaError when they would be refused, or the state cannot be read."""
         return look(self.system, self._in_force(verb)[0], self._cluster(verb), verb, self.host).steps
 
-    def _in_force(self, verb: Verb) -> Tuple[Any, str]:
+    def _in_force(self, verb: Verb) -> tuple[Any, str]:
         """Return the config to use for a verb, and a message about a mistake in the keywords, if there is one.
 
         If the keywords were never valid, the resource was never started here. A mistake then does not prevent a stop without steps, so a
@@ -232,7 +232,7 @@ class Resource:
             return str(error)
         return ""
 
-    def provisioned(self) -> Optional[bool]:
+    def provisioned(self) -> bool | None:
         """Would UNPROVISION do more than STOP? Then there is something provisioned. None when the state cannot be read."""
         try:
             ended = self.steps(Verb.STOP)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, Dict
+from typing import Any
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import peer_configs
@@ -83,13 +83,13 @@ def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mappin
     return {rid: resource for rid, resource in resources.items() if isinstance(resource, Mapping)}
 
 
-def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[str, Dict[str, Any]]:
+def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> dict[str, dict[str, Any]]:
     """Return the keywords by section. ``nodes`` belongs to DEFAULT, and ``env.osvc.l4.port`` is ``osvc.l4.port`` in ``env``.
 
     The agent's rule (om3, util/key): a resource's index may contain dots, its keywords may not, and a scope
     (``start@n1.example.com``) may.
     """
-    found: Dict[str, Dict[str, Any]] = {}
+    found: dict[str, dict[str, Any]] = {}
     for item in items:
         keyword = str(item["keyword"])
         section, _, key = keyword.partition(".")
@@ -103,7 +103,7 @@ def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[st
     return found
 
 
-def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
+def marks(document: Mapping[str, Any], local: str) -> dict[str, str]:
     """Map each path to a mark that changes with the config (as in raw.py), for services and volumes."""
     where = "agent 3 status: cluster"
     nodes = some(some(document, "agent 3 status: ", "cluster"), where, "node")

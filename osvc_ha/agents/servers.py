@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
@@ -48,13 +48,13 @@ def release(pids: Collection[int], host: Host) -> None:
             _name(service, rid, ((one.pid, one.begun) for one in others), host)
 
 
-def retire(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tuple[int, float]) -> None:
+def retire(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: tuple[int, float]) -> None:
     """End processes as ``daemon.end`` does, without a report of their death."""
     release(living(), host)
     end(name, living, host, *gentle)
 
 
-def _name(service: str, rid: str, found: Iterable[Tuple[int, str]], host: Host) -> None:
+def _name(service: str, rid: str, found: Iterable[tuple[int, str]], host: Host) -> None:
     text = "".join(f"{pid} {begun}\n" for pid, begun in found if begun)
     try:
         if not text:
@@ -78,7 +78,7 @@ def forget_service(service: str, host: Host) -> None:
         forget(service, rid, host)
 
 
-def named(host: Host) -> Tuple[Server, ...]:
+def named(host: Host) -> tuple[Server, ...]:
     """Return all processes that are named now, whether or not they run."""
     found = []
     for name in host.names(DIRECTORY):

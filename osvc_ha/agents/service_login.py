@@ -14,7 +14,7 @@ import json
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List, Tuple
+from typing import Any
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import raw, rest
@@ -128,7 +128,7 @@ class Sec:
             raise ApplyError(f"om {self.path} {' '.join(words)}: {done.words}")
 
 
-def list_secs(namespace: str, host: Host) -> List[str]:
+def list_secs(namespace: str, host: Host) -> list[str]:
     """Return the paths of the sec objects that this node has in a namespace. The agent's files are much cheaper than its status."""
     names = host.names(config_file(f"{namespace}/sec/any").parent)
     return [f"{namespace}/sec/{name.removesuffix('.conf')}" for name in names if name.endswith(".conf")]
@@ -153,7 +153,7 @@ def kept_at(service: str) -> str:
     return f"{namespace}/sec/{name}-osvc-ha"
 
 
-def files_of(service: str) -> Dict[str, Tuple[str, str]]:
+def files_of(service: str) -> dict[str, tuple[str, str]]:
     """Map each file to (the key of its content, the text before it in the file)."""
     namespace, _, name = full_path(service).split("/")
     own = f"{SECRETS}/{namespace}.{name}"
@@ -168,7 +168,7 @@ def files_of(service: str) -> Dict[str, Tuple[str, str]]:
     }
 
 
-def wanted(service: str, env: Mapping[str, str]) -> Dict[str, Tuple[str, str]]:
+def wanted(service: str, env: Mapping[str, str]) -> dict[str, tuple[str, str]]:
     """Return the files that the service names in its [env]."""
     namespace, _, name = full_path(service).split("/")
     named = {value.replace("{namespace}", namespace).replace("{name}", name) for value in env.values()}
@@ -186,7 +186,7 @@ def pem_of(service: str) -> str:
     return f"{PROXY}/{namespace}.{name}.pem"
 
 
-def _certificate(service: str, env: Mapping[str, str], host: Host) -> Dict[str, str]:
+def _certificate(service: str, env: Mapping[str, str], host: Host) -> dict[str, str]:
     """That file, from the service's own certificate and key. Empty without TLS, and where one is missing: the start names it."""
     namespace, _, name = full_path(service).split("/")
     words = {"namespace": namespace, "name": name}
@@ -197,7 +197,7 @@ def _certificate(service: str, env: Mapping[str, str], host: Host) -> Dict[str, 
     return {} if None in texts else {label: "".join(f"{text}".rstrip("\n") + "\n" for text in texts)}
 
 
-def prepare(service: str, host: Host, allowed: bool = False) -> Tuple[str, ...]:
+def prepare(service: str, host: Host, allowed: bool = False) -> tuple[str, ...]:
     """Create the login if it does not exist, and write this node's files. Returns messages about what was done or failed.
 
     allowed: the service may run without a password. Otherwise a service that names no password file gets a ConfigError.
@@ -219,7 +219,7 @@ def prepare(service: str, host: Host, allowed: bool = False) -> Tuple[str, ...]:
     return tuple(f"wrote {file}" for file in changed)
 
 
-def _texts(service: str, host: Host, allowed: bool) -> Dict[str, str]:
+def _texts(service: str, host: Host, allowed: bool) -> dict[str, str]:
     sec = Sec(kept_at(service), host)
     env = sec.config_of(service).get("env", {})
     if not allowed and not env.get("password_file"):
@@ -287,5 +287,5 @@ def _value(key: str, kept: str, service: str, sec: Sec, host: Host) -> str:
     return value
 
 
-def _there(service: str, host: Host) -> Tuple[str, ...]:
+def _there(service: str, host: Host) -> tuple[str, ...]:
     return tuple(file for file in (*files_of(service), pem_of(service)) if host.read(Path(file)) is not None)

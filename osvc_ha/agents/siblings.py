@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import shlex
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.last_keywords import Memory
 from osvc_ha.agents.v3 import keywords_from
@@ -30,7 +30,7 @@ def list_resources(config: Sections) -> dict[str, str]:
     return found
 
 
-def read_keywords(system: System[Any, Any, Any], section: Mapping[str, str]) -> Tuple[dict[str, str], Tuple[str, ...]]:
+def read_keywords(system: System[Any, Any, Any], section: Mapping[str, str]) -> tuple[dict[str, str], tuple[str, ...]]:
     """Return the keywords with a value in an evaluated section, and a warning for each unknown variable of osvc_ha."""
     if "environment" in section:
         given, unknown = keywords_from(_split_variables(section["environment"]), system)
@@ -44,15 +44,15 @@ def read_keywords(system: System[Any, Any, Any], section: Mapping[str, str]) -> 
 class Siblings:
     """The systems of some resources of one service. The keywords are read again when the service's config changes."""
 
-    def __init__(self, service: str, rids: Sequence[str], evaluated: Evaluated, host: Optional[Host] = None) -> None:
+    def __init__(self, service: str, rids: Sequence[str], evaluated: Evaluated, host: Host | None = None) -> None:
         self._host = host or Host()
         self._service = service
         self._rids = tuple(rids)
         self._evaluated = evaluated
-        self._config: Optional[Sections] = None
-        self._followed: Tuple[Followed, ...] = ()
+        self._config: Sections | None = None
+        self._followed: tuple[Followed, ...] = ()
 
-    def __call__(self, cluster: Cluster) -> Tuple[Followed, ...]:
+    def __call__(self, cluster: Cluster) -> tuple[Followed, ...]:
         """Return the systems with their configs. HaError when a keyword is wrong or cannot be read; the previous ones then stay in use."""
         if self._rids:
             config = cluster.object(self._service).config
@@ -83,7 +83,7 @@ def _split_variables(text: str) -> dict[str, str]:
     return {name: value for name, equals, value in (word.partition("=") for word in shlex.split(text)) if equals}
 
 
-def find_resources(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
+def find_resources(system: str, cluster: Cluster, service: str = "") -> tuple[tuple[str, str], ...]:
     """Return (service, resource) for each resource of the system on this node, or only in one service."""
     here = ((path, owner) for path, owner in sorted(cluster.objects_here().items()) if path == service or not service)
     return tuple((path, rid) for path, service in here for rid, name in list_resources(service.config).items() if name == system)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Tuple
 from urllib.parse import quote
 
 from osvc_ha.host import Host
@@ -34,7 +33,7 @@ def is_for_agent(host: Host) -> bool:
     return "OPENSVC_SVCPATH" in host.environ
 
 
-def read_steps(service: str, host: Host) -> Iterator[Tuple[float, str]]:
+def read_steps(service: str, host: Host) -> Iterator[tuple[float, str]]:
     """Yield each step with its seconds since the epoch."""
     for line in (host.read(find_folder(service) / "steps", lossy=True) or "").splitlines():
         at, _, text = line.partition(" ")

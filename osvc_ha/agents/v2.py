@@ -17,7 +17,7 @@ import signal
 import subprocess
 import threading
 from collections.abc import Generator, Mapping
-from typing import Any, ClassVar, Optional
+from typing import Any, ClassVar
 
 import core.exceptions as ex
 import core.status
@@ -176,9 +176,9 @@ class HaDriver(AgentResource):  # type: ignore[misc]
         if self.provisions:
             self.call("unprovision")
 
-    def provisioned(self) -> Optional[bool]:
+    def provisioned(self) -> bool | None:
         """Is anything provisioned? None when there is nothing to provision, or when the state is unknown."""
-        found: Optional[bool] = self.call("provisioned") if self.provisions else None
+        found: bool | None = self.call("provisioned") if self.provisions else None
         return found
 
     def action_main(self, action: str) -> None:

@@ -14,7 +14,7 @@ plug-ins only).
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.agent_words import without_secrets
@@ -55,7 +55,7 @@ def section(system: str, program: str) -> Mapping[str, str]:
     }
 
 
-def keywords_from(environ: Mapping[str, str], system: System[Any, Any, Any]) -> Tuple[dict[str, str], Tuple[str, ...]]:
+def keywords_from(environ: Mapping[str, str], system: System[Any, Any, Any]) -> tuple[dict[str, str], tuple[str, ...]]:
     """Return the system's keywords in the environment, and a sentence for each variable of ours that is none.
 
     Not refused: a template of tomorrow on a node of yesterday must not take the service down.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping
-from typing import Any, Dict, Optional
+from typing import Any
 
 import click
 
@@ -25,7 +25,7 @@ HERE = click.option("--here", is_flag=True, help="Do only this node's part, as a
 
 def with_actions(command: click.Command) -> click.Command:
     """Add the parameters and the paragraph of each system that has an Action for this verb."""
-    actions: Dict[str, Action] = offering(str(command.name))
+    actions: dict[str, Action] = offering(str(command.name))
     command.params += {parameter.name: parameter for action in actions.values() for parameter in action.parameters}.values()
     paragraphs = (f"{system}: {inspect.getdoc(action.here)}" for system, action in actions.items())
     command.help = "\n\n".join((inspect.cleandoc(command.help or ""), *paragraphs))
@@ -62,7 +62,7 @@ def restore(target: Target, here: bool, meant_for: str, seconds: int, yes: bool,
 @click.option("--within", "seconds", type=click.IntRange(20), metavar="SECONDS", help="The time limit for each node.")
 @shape.confirmed
 @of_service(PART)
-def upgrade(target: Target, here: bool, meant_for: str, seconds: Optional[int], yes: bool, form: str, **given: Any) -> None:
+def upgrade(target: Target, here: bool, meant_for: str, seconds: int | None, yes: bool, form: str, **given: Any) -> None:
     """Bring SERVICE to the version that is installed now. Without an option of its system, that is a rolling restart.
 
     \b
@@ -84,7 +84,7 @@ def _act(target: Target, given: Mapping[str, Any], here: bool, meant_for: str, s
     command = click.get_current_context().command
     cluster = target.read()
     say = shape.progress()
-    actions: Dict[str, Action] = offering(str(command.name))
+    actions: dict[str, Action] = offering(str(command.name))
     if not target.system or target.system.name not in actions:
         raise ConfigError(f"{target.path}: is no service of {' or '.join(actions)}; `osvc-ha {command.name} --help` says what each takes")
     action = actions[target.system.name]

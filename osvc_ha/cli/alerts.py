@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 from urllib.parse import urlsplit
 
 import click
@@ -34,7 +34,7 @@ STORE_SECONDS = 15.0
 @click.option("--test", is_flag=True, help="Send a test message and a ping from this node, also to URLs that are only shown.")
 @shape.confirmed
 @shape.output
-def command(to: Optional[str], ping: Optional[str], off: bool, test: bool, yes: bool, form: str) -> None:
+def command(to: str | None, ping: str | None, off: bool, test: bool, yes: bool, form: str) -> None:
     """Show, change or test where the cluster sends its messages: a lost node, a failed service or backup, a full disk.
 
     \b
@@ -73,7 +73,7 @@ def command(to: Optional[str], ping: Optional[str], off: bool, test: bool, yes: 
     shape.show(form, document, lines)
 
 
-def _read_lines(option: str, file: str, host: Host) -> Dict[int, str]:
+def _read_lines(option: str, file: str, host: Host) -> dict[int, str]:
     """Map the number of each line with a URL to that URL."""
     if "://" in file:
         raise ConfigError(f"{option}: takes a file, because a command line shows a URL to all users; write it into a file, or use -")
@@ -87,7 +87,7 @@ def _read_lines(option: str, file: str, host: Host) -> Dict[int, str]:
     return lines
 
 
-def _read_urls(file: str, host: Host) -> Tuple[str, ...]:
+def _read_urls(file: str, host: Host) -> tuple[str, ...]:
     lines = _read_lines("--to", file, host)
     for number, error in of_each(lambda number: check_url(lines[number], host), lines).items():
         if error:
@@ -127,7 +127,7 @@ def _store_text(path: str, text: str, host: Host) -> None:
         raise ApplyError(f"{path}: the agent does not return what was stored; repeat this command")
 
 
-def _describe_settings(settings: Settings, ledger: Ledger) -> Dict[str, Any]:
+def _describe_settings(settings: Settings, ledger: Ledger) -> dict[str, Any]:
     return {
         "to": [{"url": name_url(url), "unsent": len(ledger.unsent.get(mark, ()))} for mark, url in settings.mark_urls().items()],
         "ping": name_url(settings.ping) if settings.ping else None,
@@ -144,7 +144,7 @@ def _list_lines(document: Mapping[str, Any], is_shown_only: bool) -> list[str]:
     return [*lines, f"pings {would}go to {document['ping'] or 'nobody; `osvc-ha alerts --ping FILE` names a URL'}"]
 
 
-def _send_tests(settings: Settings, cluster: Cluster, host: Host) -> list[Dict[str, Optional[str]]]:
+def _send_tests(settings: Settings, cluster: Cluster, host: Host) -> list[dict[str, str | None]]:
     body = f"This is a test from {cluster.local}. Messages about lost nodes, failed services and backups arrive this way."
     message = Message(f"{defuse_text(cluster.name)}: test", body, "info")
     errors = of_each(lambda url: send_message(url, message, host), settings.urls)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 import click
 
@@ -28,8 +28,8 @@ SECONDS = 60
 class Present(NamedTuple):
     """Holds what a node has found. lacks: what its services need, and it has not. memory: None if it was not asked."""
 
-    lacks: Tuple[str, ...]
-    memory: Optional[Dict[str, int]]
+    lacks: tuple[str, ...]
+    memory: dict[str, int] | None
 
 
 @click.command()
@@ -39,7 +39,7 @@ class Present(NamedTuple):
 @shape.via
 @options.source
 @shape.output
-def command(without: str, html: Optional[Path], seconds: int, via: str, snapshot: Optional[Path], node: str, form: str) -> None:
+def command(without: str, html: Path | None, seconds: int, via: str, snapshot: Path | None, node: str, form: str) -> None:
     """Show what stops, and what is lost, when one node or one link fails. Each finding has its cause and its remedy. Changes nothing.
 
     \b
@@ -93,11 +93,11 @@ def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, hos
     return known._replace(lacks=lacks, memory=memory, refusing=find_refusing(cluster, host))
 
 
-def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Present]:
+def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> dict[str, Present]:
     """Ask the living nodes. One that does not answer is left out, and the report says so."""
     split_via(via)
 
-    def examine(node: str) -> Optional[Present]:
+    def examine(node: str) -> Present | None:
         if node == cluster.local:
             return _describe_node(cluster, known, host)
         if not list_needs_on(cluster, known, node):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List, Literal, NamedTuple, NoReturn, Optional
+from typing import Any, Literal, NamedTuple, NoReturn
 
 import click
 
@@ -29,7 +29,7 @@ from osvc_ha.plugins.terminal import backups, options, shape
 from osvc_ha.plugins.terminal.service import evaluate_snapshot
 from osvc_ha.plugins.terminal.targets import of_service, open_target
 
-Document = Dict[str, Any]
+Document = dict[str, Any]
 Task = Literal["take", "list", "verify"]
 FOLDER = click.Path(path_type=Path, resolve_path=True)
 
@@ -37,12 +37,12 @@ FOLDER = click.Path(path_type=Path, resolve_path=True)
 class Request(NamedTuple):
     """The options that each node gets, by their names. None: not given. name: the backup to verify."""
 
-    to: Optional[Path]
-    keep: Optional[int]
-    command: Optional[str]
-    scratch: Optional[Path]
+    to: Path | None
+    keep: int | None
+    command: str | None
+    scratch: Path | None
     seconds: int
-    name: Optional[str] = None
+    name: str | None = None
 
 
 @click.command("backup")
@@ -129,9 +129,9 @@ def _take(target: Target, request: Request) -> Document:
 def _list(target: Target, request: Request) -> Document:
     """A backup in a place that the nodes share is listed once."""
     living = target.living()
-    rows: Dict[str, Document] = {}
+    rows: dict[str, Document] = {}
     notes = [f"{node} is down, so its backups are unknown" for node in target.read().object(target.path).scope if node not in living]
-    errors: List[HaError] = []
+    errors: list[HaError] = []
     for node in living:
         try:
             for row in _ask(target, node, "list", request._replace(seconds=int(STEP_SECONDS)))["backups"]:
@@ -198,7 +198,7 @@ def _verify_here(target: Target, request: Request) -> Document:
     holds = None
     name = request.name or (last.name if last.node == asked.cluster.local and last.ended > last.passed else None)
 
-    def work() -> Optional[str]:
+    def work() -> str | None:
         nonlocal holds
         parent = request.scratch or scratch.PARENT
         prefix = f"osvc-ha-verify.{short_name(target.path)}@"

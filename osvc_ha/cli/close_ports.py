@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -17,7 +16,7 @@ from osvc_ha.plugins.terminal import options
 @click.command(hidden=True)
 @click.argument("service", required=False)
 @options.source
-def command(service: Optional[str], snapshot: Optional[Path], node: str) -> None:
+def command(service: str | None, snapshot: Path | None, node: str) -> None:
     """Make this node's firewall rules for SERVICE. Without SERVICE, make all that the node has had last; that needs no agent."""
     host = Host()
     if service is None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Dict, List, NamedTuple, Set, Tuple
+from typing import NamedTuple
 
 import click
 
@@ -46,14 +46,14 @@ class Order(NamedTuple):
 
     kind: str
     path: str
-    values: Dict[str, str]
+    values: dict[str, str]
 
 
 class Readiness(NamedTuple):
     """Holds what a node has against new services. ports: those that are in use there."""
 
-    problems: List[str]
-    ports: Set[int]
+    problems: list[str]
+    ports: set[int]
 
 
 @click.command()
@@ -65,7 +65,7 @@ class Readiness(NamedTuple):
 @shape.via
 @shape.confirmed
 @shape.output
-def command(kind: str, service: str, pairs: Tuple[str, ...], stopped: bool, seconds: int, via: str, yes: bool, form: str) -> None:
+def command(kind: str, service: str, pairs: tuple[str, ...], stopped: bool, seconds: int, via: str, yes: bool, form: str) -> None:
     """Create SERVICE on all nodes, with what it needs. KIND is app, redis, mongodb, postgres, ingress, traefik, dns or etcd.
 
     \b
@@ -132,7 +132,7 @@ def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
         images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders, is_for_store=True)
 
 
-def _read_templates(host: Host) -> Dict[str, Sections]:
+def _read_templates(host: Host) -> dict[str, Sections]:
     return {made.template: template_of(made.template, host) for made in KINDS.values()}
 
 
@@ -173,7 +173,7 @@ def _examine_here(planned: Cluster, host: Host) -> Readiness:
     return Readiness([*problems, *refusals], {port for _, port in host.listening()})
 
 
-def _check_engine(engine: str, host: Host) -> List[str]:
+def _check_engine(engine: str, host: Host) -> list[str]:
     """Return why this node cannot run a container, if it cannot."""
     try:
         open_engine(engine, host, ENGINE_SECONDS).ping()
@@ -184,7 +184,7 @@ def _check_engine(engine: str, host: Host) -> List[str]:
     return []
 
 
-def _examine_all(planned: Cluster, order: Order, via: str, seconds: int, say: Say, host: Host) -> Set[int]:
+def _examine_all(planned: Cluster, order: Order, via: str, seconds: int, say: Say, host: Host) -> set[int]:
     """Return the ports in use. UnsafePlan when a node is not ready."""
     nodes = sorted(planned.nodes) if planned.objects else []
     if nodes:
@@ -202,7 +202,7 @@ def _examine_all(planned: Cluster, order: Order, via: str, seconds: int, say: Sa
     return {port for answer in found.values() for port in answer.ports}
 
 
-def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[Words]:
+def _commands(creation: Creation, cluster: Cluster, folder: str) -> list[Words]:
     provision = list_provision_words(creation.path)
     if not creation.exists:
         return [creation.list_words(folder), provision]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -24,7 +24,7 @@ from osvc_ha.plugins.terminal import listing, options, shape
 if TYPE_CHECKING:
     from rich.console import Console
 
-Row = Dict[str, Any]
+Row = dict[str, Any]
 NODE_SECONDS = 600.0
 TRIES = 2
 EFFECT_SECONDS = 15.0
@@ -39,7 +39,7 @@ def fix(read: Callable[[], Facts], yes: bool, form: str, host: Host) -> int:
     return ApplyError.exit_code if any(row["error"] for row in rows) else 0
 
 
-def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[str], host: Host) -> List[Row]:
+def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[str], host: Host) -> list[Row]:
     """Return the fixes of all nodes, as in `--format json`. only: the checks to fix; none for all."""
     facts = read()
     if facts.agent is None:
@@ -47,7 +47,7 @@ def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[s
     local = facts.agent.local
     members = facts.agent.members
 
-    def choose(findings: Findings) -> List[Fix]:
+    def choose(findings: Findings) -> list[Fix]:
         return [fix for fix in fixes_in(findings, not here) if fix.check in only or not only]
 
     fixes = choose(examine(facts))
@@ -60,12 +60,12 @@ def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[s
     return rows
 
 
-def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Findings], List[Fix]], node: str, host: Host) -> List[Fix]:
+def _made(fixes: list[Fix], read: Callable[[], Facts], choose: Callable[[Findings], list[Fix]], node: str, host: Host) -> list[Fix]:
     """A fix counts when its check no longer advises it.
 
     What is left gets a second try, because one change may call for another.
     """
-    made: Dict[str, Fix] = {}
+    made: dict[str, Fix] = {}
     left = fixes
     findings = {}
     for _ in range(TRIES):
@@ -83,9 +83,9 @@ def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Finding
     return list(made.values())
 
 
-def _await_effects(fixes: List[Fix], read: Callable[[], Facts], host: Host) -> Dict[str, Finding]:
+def _await_effects(fixes: list[Fix], read: Callable[[], Facts], host: Host) -> dict[str, Finding]:
     """Return the findings once they advise none of these changes, or at the time limit. A daemon reads a changed config in its own time."""
-    findings: Dict[str, Finding] = {}
+    findings: dict[str, Finding] = {}
 
     def have_effect() -> bool:
         findings.update(examine(read()))
@@ -95,7 +95,7 @@ def _await_effects(fixes: List[Fix], read: Callable[[], Facts], host: Host) -> D
     return findings
 
 
-def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Row]:
+def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> list[Row]:
     click.echo(f"asking {node}", err=True)
     try:
         return Peer(node, False, host, NODE_SECONDS).ask(fix_node, yes, list(only))
@@ -109,7 +109,7 @@ def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Ro
 
 
 @answerable
-def fix_node(host: Host, yes: bool, only: List[str]) -> List[Row]:
+def fix_node(host: Host, yes: bool, only: list[str]) -> list[Row]:
     """Return the fixes that concern only this node, and make them with ``yes``."""
     keywords = options.read_keywords(None, host)
     return fix_all(lambda: gather(host, keywords), yes, True, only, host)
@@ -119,7 +119,7 @@ def _unreached(node: str, why: str) -> Row:
     return {"node": node, "check": "", "changes": [], "error": f"not examined: {why}"}
 
 
-def _lines(rows: List[Row], yes: bool) -> Iterator[str]:
+def _lines(rows: list[Row], yes: bool) -> Iterator[str]:
     for row in rows:
         title = ": ".join(filter(None, (row["node"], row["check"])))
         if row["error"]:
@@ -143,8 +143,8 @@ def _lines(rows: List[Row], yes: bool) -> Iterator[str]:
 @click.pass_context
 def command(
     ctx: click.Context,
-    settings: Optional[Path],
-    templates: Tuple[str, ...],
+    settings: Path | None,
+    templates: tuple[str, ...],
     fixes: bool,
     yes: bool,
     form: str,
@@ -177,12 +177,12 @@ def command(
     ctx.exit(code)
 
 
-def _document(findings: Tuple[Tuple[str, Finding], ...], code: int) -> dict[str, Any]:
+def _document(findings: tuple[tuple[str, Finding], ...], code: int) -> dict[str, Any]:
     checks = [{"name": name, "verdict": finding.verdict.value, "found": finding.found, "fix": finding.fix} for name, finding in findings]
     return {"node": local_name(), "exit_code": code, "checks": checks}
 
 
-def _fill(console: Console, findings: Tuple[Tuple[str, Finding], ...]) -> None:
+def _fill(console: Console, findings: tuple[tuple[str, Finding], ...]) -> None:
     table = listing.make_table(("check", "verdict", "found"))
     for name, finding in findings:
         table.add_row(name, finding.verdict.value, finding.found + (f"\n> {finding.fix}" if finding.fix else ""))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 import click
 
@@ -29,7 +29,7 @@ from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 @click.option("--yes", is_flag=True, help="Make the fault without asking.")
 @shape.dry_run
 @of_service(stays=lambda own: own["url"] or own["mount"])
-def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds: int, **more: Any) -> None:
+def command(target: Target, fault: str, on: str, peers: tuple[str, ...], seconds: int, **more: Any) -> None:
     """Make one real fault in SERVICE, under a writer and a reader, and say what they saw.
 
     \b
@@ -50,7 +50,7 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     _drill(target, order, load or loads.make_database_load(target, target.listener(entrance)), **more)
 
 
-def _named_load(target: Target, victim: str, listener: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
+def _named_load(target: Target, victim: str, listener: str, mount: Path | None, url: str) -> loads.Load | None:
     if sum(map(bool, (listener, mount, url))) > 1:
         raise ConfigError("--listener, --mount and --url exclude each other; name one")
     if mount or url:
@@ -62,7 +62,7 @@ def _named_load(target: Target, victim: str, listener: str, mount: Optional[Path
     return given and loads.make_database_load(target, given)
 
 
-def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Optional[Path], yes: bool, dry_run: bool, form: str) -> None:
+def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Path | None, yes: bool, dry_run: bool, form: str) -> None:
     if html and html.exists():
         raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
     whose = "every service there" if FAULTS[order.kind].of_node else target.path

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from contextlib import nullcontext, suppress
 from functools import cache
 from pathlib import Path
-from typing import Optional, Protocol
+from typing import Protocol
 
 from osvc_ha.agents import v3
 from osvc_ha.agents.resource import Resource
@@ -57,8 +57,8 @@ def run(
     system_name: str,
     word: str,
     path: str = "",
-    within: Optional[float] = None,
-    snapshot: Optional[Path] = None,
+    within: float | None = None,
+    snapshot: Path | None = None,
     node: str = "",
     overrides: Callable[[], Mapping[str, str]] = dict,
 ) -> int:
@@ -144,7 +144,7 @@ def serve_agent_2(system_name: str, word: str) -> int:
     return 0
 
 
-def _reader(snapshot: Optional[Path], node: str, host: Host) -> Callable[[], Cluster]:
+def _reader(snapshot: Path | None, node: str, host: Host) -> Callable[[], Cluster]:
     """The code that reads a cluster is imported at the first reading, because a follower's status needs none."""
 
     @cache

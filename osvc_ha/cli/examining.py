@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.admin.audit.gather import find_lacking_here
 from osvc_ha.admin.audit.knowledge import from_configs
@@ -44,7 +44,7 @@ FULL_PERCENT = 98
 BOOT_DISKS = ("/boot", "/efi")
 # With less room, the next page or journal of a store does not fit.
 LEAST_BYTES = 2**20
-Risk = Tuple[str, str]
+Risk = tuple[str, str]
 
 
 class Survey(NamedTuple):
@@ -55,14 +55,14 @@ class Survey(NamedTuple):
 
     found: Mapping[str, Mapping[str, Examination]] = {}
     errors: Mapping[str, str] = {}
-    heard: Mapping[str, FrozenSet[str]] = {}
+    heard: Mapping[str, frozenset[str]] = {}
 
 
 class Examined(NamedTuple):
     """Holds one node's answer: whose heartbeat it hears, and its examination of each service."""
 
-    heard: FrozenSet[str]
-    services: Dict[str, Examination]
+    heard: frozenset[str]
+    services: dict[str, Examination]
 
 
 def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Source, via: str, host: Host) -> Survey:
@@ -89,7 +89,7 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
 
 
 @answerable
-def examine_for_peer(host: Host, node: str, paths: List[str]) -> Examined:
+def examine_for_peer(host: Host, node: str, paths: list[str]) -> Examined:
     """Examine this node for the status on another one."""
     origin = targets.read_origin()
     reader = options.Source(origin.snapshot, origin.node, host)
@@ -104,7 +104,7 @@ def needs_examination(service: Object) -> bool:
     return bool(_list_containers(service)) or any(system.reporting.risks for system in systems)
 
 
-def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Source, host: Host) -> Dict[str, Examination]:
+def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Source, host: Host) -> dict[str, Examination]:
     """Examine this node's instances of these services."""
     services = {path: service for path, service in cluster.objects.items() if path in paths and cluster.local in service.scope}
     sick_disks = list(_find_sick_disks(cluster, host))
@@ -137,13 +137,13 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
     return of_each(examine, services, AT_ONCE)
 
 
-def list_trigger_errors(service: Object, host: Host) -> List[str]:
+def list_trigger_errors(service: Object, host: Host) -> list[str]:
     """Return why our triggers have refused the last start, as a folder's does. The agent's status has only the errors of resources."""
     others = sorted(service.config.keys() - list_resources(service.config).keys())
     return [error for rid in others if (error := LastStart(service.path, rid, host).error())]
 
 
-def _list_containers(service: Object) -> Dict[str, str]:
+def _list_containers(service: Object) -> dict[str, str]:
     """Map each container that has to run to its engine."""
     engines = {name: filled(service.config[rid].get("type", ENGINES[0]), service) for rid, name in lasting_containers(service).items()}
     return {name: engine for name, engine in engines.items() if engine in ENGINES}
@@ -171,7 +171,7 @@ def _find_engine_faults(local: str, reader: options.Source, host: Host) -> Itera
 
 def _examine_resources(service: Object, is_up: bool, cluster: Cluster, evaluated: Evaluated, host: Host) -> Examination:
     """Check the resources that no follower checks. The agent shows a follower's findings at once."""
-    risks: List[str] = []
+    risks: list[str] = []
     warnings = {}
     full_directory = None
     for rid, name in list_resources(service.config).items():
@@ -196,7 +196,7 @@ def _examine_resources(service: Object, is_up: bool, cluster: Cluster, evaluated
 
 def _check_resource(
     system: System[Any, Any, Any], config: Any, is_up: bool, cluster: Cluster, host: Host
-) -> Tuple[Tuple[str, ...], Tuple[str, ...]]:
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the risks and the warnings."""
     assert system.reporting.risks
     actual = system.observe(config, cluster, host)
@@ -207,7 +207,7 @@ def _check_resource(
     return risks, health.lines
 
 
-def _find_full_directory(directory: Path) -> Optional[str]:
+def _find_full_directory(directory: Path) -> str | None:
     # The store's own status names a directory that is missing.
     with suppress(OSError):
         room = os.statvfs(directory)

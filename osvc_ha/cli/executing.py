@@ -7,7 +7,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import List, NoReturn, Optional, Tuple
+from typing import NoReturn
 
 import click
 
@@ -37,7 +37,7 @@ LARGEST_PASSWD = 2**20
 @click.option("--node", default="", help="For a service on every node: the instance. Default: this node's, or a store's leader.")
 @shape.project_or_service
 @click.argument("words", metavar="[CONTAINER] [COMMAND]...", nargs=-1, type=click.UNPROCESSED)
-def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
+def command(user: str, node: str, service: str, words: tuple[str, ...]) -> None:
     """Run COMMAND in a container of PROJECT, or in the last one of SERVICE. For a store that is its leader.
 
     \b
@@ -83,7 +83,7 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
     _run_on(node, argv, cluster, has_terminal)
 
 
-def _run_on(node: str, argv: List[str], cluster: Cluster, has_terminal: bool) -> NoReturn:
+def _run_on(node: str, argv: list[str], cluster: Cluster, has_terminal: bool) -> NoReturn:
     """Replace this process by a program on any node."""
     if cluster.node(node).name != cluster.local:
         options = ["-qt"] if has_terminal else []
@@ -99,7 +99,7 @@ def _tell_of_port(store: Object) -> None:
         click.echo(f"! {store.path} has the port {port}; a client that takes the usual one may reach another store", err=True)
 
 
-def _spell_member_exec(store: Object, member: str, user: str, has_terminal: bool, host: Host) -> Tuple[str, ...]:
+def _spell_member_exec(store: Object, member: str, user: str, has_terminal: bool, host: Host) -> tuple[str, ...]:
     """Return the words in front of a program in this node's member. It gets the variables of the container that the store has replaced.
 
     The member's own variables win, because they lead to its port and its data.
@@ -124,7 +124,7 @@ def _find_account(user: str, pid: int) -> str:
     return user
 
 
-def _hand_over_variables(variables: Mapping[str, str]) -> Optional[str]:
+def _hand_over_variables(variables: Mapping[str, str]) -> str | None:
     """Return a file of variables that only the program which replaces this one can open. A command line would show the passwords."""
     if not variables:
         return None

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from contextlib import redirect_stdout, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 import click
 
@@ -88,7 +88,7 @@ def command() -> None:
 @PATIENCE
 @shape.output
 def compose(
-    files: Tuple[str, ...], folder: Path, deploy: bool, keep_timers: bool, dry_run: bool, seconds: int, form: str, **given: Any
+    files: tuple[str, ...], folder: Path, deploy: bool, keep_timers: bool, dry_run: bool, seconds: int, form: str, **given: Any
 ) -> None:
     """Write the services of a Compose project into a folder for git, and show the difference from the last import.
 
@@ -115,7 +115,7 @@ def compose(
     has_drbd = not cluster and any(group.way not in (None, *folders.SENT) for group in result.groups)
     lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] if has_drbd else []
     lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
-    document: Dict[str, Any] = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report]}
+    document: dict[str, Any] = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report]}
     document.update(difference=difference, containers=count_fates(result))
     document["edited"] = edited
     if form == "text":
@@ -217,7 +217,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
 
 
-def choose_way(asked: str, config: Sections, source: str) -> Tuple[str, List[str]]:
+def choose_way(asked: str, config: Sections, source: str) -> tuple[str, list[str]]:
     """Return how a service replicates a folder, with warnings. ConfigError if copies may damage it, and the user has not named them."""
     way = asked
     if asked == folders.AUTO:
@@ -250,7 +250,7 @@ def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders,
         orders.start(path)
 
 
-def _refuse(obstacles: List[str]) -> None:
+def _refuse(obstacles: list[str]) -> None:
     if obstacles:
         error = UnsafePlan(f"nothing was moved: {'. '.join(obstacles)}")
         error.found = {"obstacles": obstacles}
@@ -265,7 +265,7 @@ def refuse_without_quorum(project: str, cluster: Cluster) -> None:
     raise UnsafePlan(f"cluster.quorum is off, so both sides of a split would run {project}; {first}run: {spell_quorum(cluster.agent)}")
 
 
-def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
+def _cluster(host: Host, needed: bool) -> Cluster | None:
     with suppress(*([] if needed else [HaError])):
         return options.Source(None, "", host).read_joined()
     return None
@@ -279,11 +279,11 @@ def make_orders(seconds: int, host: Host) -> Orders:
     return orders
 
 
-def _templates(agent: str, host: Host) -> Dict[str, Sections]:
+def _templates(agent: str, host: Host) -> dict[str, Sections]:
     return {name: template_of(name, host, agent) for name in ("app", network.TEMPLATE, proxy.TEMPLATE, *folders.TEMPLATES)}
 
 
-def convert_project(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
+def convert_project(choices: Choices, folder: Path, cluster: Cluster | None, host: Host) -> Import:
     """Read a project, and return the services that it becomes."""
     agent = choices.agent or (cluster.agent if cluster else "")
     home = choices.home or (cluster.local if cluster else local_name())
@@ -307,12 +307,12 @@ def _make_up_cluster(home: str) -> Cluster:
     return Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
 
 
-def list_files(choices: Choices, folder: Path) -> List[Path]:
+def list_files(choices: Choices, folder: Path) -> list[Path]:
     """Return the Compose files of an import."""
     return [Path(os.path.normpath(folder / file)) for file in choices.files]
 
 
-def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Tuple[Deployment, List[Version]]:
+def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> tuple[Deployment, list[Version]]:
     """Do what disturbs nothing that runs. Also return the versions that the deploy replaces."""
     deployment = Deployment(result, make_orders(seconds, host))
     deployment.supply_images()
@@ -349,12 +349,12 @@ def _prepare_adopted(path: str, store: AdoptedStore, deployment: Deployment, sec
         orders.run([PROGRAM, "restart", path, "--yes"], seconds=LONGEST)
 
 
-def _explain_kept_timers(finding: Finding) -> List[str]:
+def _explain_kept_timers(finding: Finding) -> list[str]:
     """Return a warning when the doctor changes nothing until a person has acted."""
     return [f"! the agents' timers stay as they are: {finding.found}; run: {finding.fix}"] if finding.fix and not finding.changes else []
 
 
-def _foresee_timers(host: Host) -> List[str]:
+def _foresee_timers(host: Host) -> list[str]:
     """Return what the import would do to the agents' timers. They are no obstacle to the move."""
     try:
         finding = dict(examine_planned(("app",), host))[TIMERS[0]]
@@ -368,9 +368,9 @@ def _foresee_timers(host: Host) -> List[str]:
     return [f"{finding.found}; {changes}. --keep-timers leaves them"]
 
 
-def _shorten_timers(host: Host) -> List[str]:
+def _shorten_timers(host: Host) -> list[str]:
     """Return what has failed. The application has moved by now, so no failure here is one of the import."""
-    readings: List[Facts] = []
+    readings: list[Facts] = []
 
     def read_facts() -> Facts:
         readings.append(gather(host, {}))
@@ -385,7 +385,7 @@ def _shorten_timers(host: Host) -> List[str]:
 
 
 def _cut_over(
-    result: Import, folder: Path, versions: List[Version], seconds: int, keep_timers: bool, document: Dict[str, Any], form: str
+    result: Import, folder: Path, versions: list[Version], seconds: int, keep_timers: bool, document: dict[str, Any], form: str
 ) -> None:
     host = Host()
     with interruptible(seconds, shape.progress()) as (orders, undoing):

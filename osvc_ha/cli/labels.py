@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 @options.source
 @shape.output
 @click.pass_context
-def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) -> None:
+def command(ctx: click.Context, snapshot: Path | None, node: str, form: str) -> None:
     """List every opted-in listener and the place of its labels. Errors follow, with exit code 2.
 
     \b

@@ -6,7 +6,6 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import List
 
 import click
 
@@ -127,11 +126,11 @@ def _stop_and_copy(project: str, record: Record, holders: Mapping[Place, str], r
 def _stop_containers(paths: Sequence[str], orders: Orders, undoing: Undoing) -> None:
     """The folders stay active, and the stores go on. The agents restart nothing of a frozen service."""
     rows = [row for row in list_rows(paths, orders) if row.health in RUNNING]
-    frozen: List[str] = sorted({row.service for row in rows})
+    frozen: list[str] = sorted({row.service for row in rows})
     undoing.note(lambda orders: orders.for_each(Orders.thaw, frozen, "thawing"))
     orders.for_each(Orders.freeze, frozen, "freezing")
 
-    def order_containers(order: Callable[[Host, List[str], float], None], orders: Orders) -> None:
+    def order_containers(order: Callable[[Host, list[str], float], None], orders: Orders) -> None:
         def order_node(node: str) -> None:
             orders.patiently().reach(node).ask(order, [row.container for row in rows if row.node == node], orders.seconds)
 

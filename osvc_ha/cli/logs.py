@@ -6,8 +6,8 @@ import json
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from datetime import datetime, timezone
-from typing import Any, Dict, List, Union
+from datetime import UTC, datetime
+from typing import Any
 
 import click
 
@@ -63,7 +63,7 @@ def command(service: str, containers: Sequence[str], follow: bool, tail: int, ti
     def reach(node: str, seconds: float) -> Peer:
         return Peer(node, node == cluster.local, host, seconds)
 
-    def ask(node: str) -> Union[List[Line], str]:
+    def ask(node: str) -> list[Line] | str:
         """Return a node's lines, or why it has not answered."""
         if not cluster.node(node).alive:
             return "it is down"
@@ -105,13 +105,13 @@ def _make_reader(paths: Sequence[str], tail: int, since: int, host: Host) -> Rea
 
 
 @answerable
-def read_lines(host: Host, paths: List[str], tail: int) -> List[Line]:
+def read_lines(host: Host, paths: list[str], tail: int) -> list[Line]:
     """Return the last lines of these services on this node."""
     return list(_make_reader(paths, tail, 0, host).read_past())
 
 
 @answerable
-def follow_lines(host: Host, paths: List[str], since: int) -> None:
+def follow_lines(host: Host, paths: list[str], since: int) -> None:
     """Send each line after this time as a note, until the caller is gone."""
     reader = _make_reader(paths, MOST_MISSED, since, host)
     lock = threading.Lock()
@@ -131,9 +131,9 @@ def follow_lines(host: Host, paths: List[str], since: int) -> None:
     reader.follow(send, ended)
 
 
-def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line]]:
+def _keep_last(lines: list[tuple[str, Line]], tail: int) -> list[tuple[str, Line]]:
     """A container that has moved has lines on several nodes. Each member of a store keeps its own."""
-    counts: Dict[object, int] = {}
+    counts: dict[object, int] = {}
     kept = []
     for node, line in reversed(sorted(lines, key=lambda pair: pair[1].time)):  # noqa: C413
         key = (node, line.source) if "/" in line.source else line.source
@@ -143,7 +143,7 @@ def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line
     return kept[::-1]
 
 
-def _follow_nodes(last: Dict[str, int], begin: Callable[[str, int], Dialogue[None]], show: Callable[[str, Line], None]) -> None:
+def _follow_nodes(last: dict[str, int], begin: Callable[[str, int], Dialogue[None]], show: Callable[[str, Line], None]) -> None:
     """Show new lines until stopped. Each node's reader ends when this process does."""
     ended = threading.Event()
 
@@ -170,10 +170,10 @@ def _follow_nodes(last: Dict[str, int], begin: Callable[[str, int], Dialogue[Non
     ended.wait()
 
 
-def _describe(node: str, line: Line) -> Dict[str, Any]:
+def _describe(node: str, line: Line) -> dict[str, Any]:
     return {"time": line.time / BILLION, "node": node, "container": line.source, "text": line.text.rstrip("\n")}
 
 
 def _spell_line(node: str, line: Line, timestamps: bool) -> str:
-    time = f"{datetime.fromtimestamp(line.time / BILLION, timezone.utc):%Y-%m-%d %H:%M:%S}Z " if timestamps else ""
+    time = f"{datetime.fromtimestamp(line.time / BILLION, UTC):%Y-%m-%d %H:%M:%S}Z " if timestamps else ""
     return f"{time}{clean_line(line.source)} {node} | {clean_line(line.text)}"

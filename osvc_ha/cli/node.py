@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -34,7 +33,7 @@ from osvc_ha.project.backup.warnings import list_backup_warnings
 
 @click.command()
 @click.option("--snapshot", type=click.Path(path_type=Path), help="Read the cluster from this file, not from the agent.")
-def command(snapshot: Optional[Path]) -> None:
+def command(snapshot: Path | None) -> None:
     """Run this node's followers and application watchers, and answer the agent's status checks, until SIGTERM.
 
     \b
@@ -47,7 +46,7 @@ def command(snapshot: Optional[Path]) -> None:
     NodeProcess(snapshot, _run_job, plan_task, partial(_list_work, snapshot)).run()
 
 
-def _list_work(snapshot: Optional[Path], feed: NodeFeed) -> Mapping[str, Work]:
+def _list_work(snapshot: Path | None, feed: NodeFeed) -> Mapping[str, Work]:
     alerts = Alerts(feed.read_with_status, list_backup_warnings, partial(_find_unserved, feed), Host())
     checkup = Checkup()
     # A snapshot describes other machines.

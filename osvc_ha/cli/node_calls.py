@@ -7,7 +7,7 @@ import logging
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Optional
+from typing import Any
 
 import click
 
@@ -34,7 +34,7 @@ NEW_CONFIG_SECONDS = 3.0
 LOADING_SECONDS = 20.0
 
 
-def plan_task(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+def plan_task(call: Call, feed: NodeFeed, turns: Locks) -> Task | None:
     """Return how a call is answered; None if its caller has to run it."""
     command, *words = call.words
     if command == "prepare":
@@ -54,7 +54,7 @@ def _may_run_here(system: str, word: str) -> bool:
     return execution.checked_in_node if word in calls.QUESTIONS else execution.run_in_node
 
 
-def _parse_options(command: click.Command, call: Call) -> Optional[Mapping[str, Any]]:
+def _parse_options(command: click.Command, call: Call) -> Mapping[str, Any] | None:
     """Return the options of a command about this node's own cluster."""
     if {"--help", "-h"} & set(call.words):
         return None
@@ -66,7 +66,7 @@ def _parse_options(command: click.Command, call: Call) -> Optional[Mapping[str, 
     return given if is_plain else None
 
 
-def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Task | None:
     given = _parse_options(resource.command, call)
     if given is None:
         return None
@@ -89,7 +89,7 @@ def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
     return Task(lambda host, output: _print_errors(lambda: run(host, output), output), seconds, driver.GRACE, answer_late)
 
 
-def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Task | None:
     given = _parse_options(prepare.command, call)
     if given is None:
         return None

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.monitors import at
@@ -26,7 +26,7 @@ from osvc_ha.plugins.terminal import listing
 # The age of the agent's statuses: when each node last evaluated its instances.
 
 # Service -> node -> seconds.
-Ages = Dict[str, Dict[str, int]]
+Ages = dict[str, dict[str, int]]
 
 
 def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
@@ -41,10 +41,10 @@ def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
 
 def written(seconds: float) -> str:
     """Return a time for people, to the minute."""
-    return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M UTC")
 
 
-def _stamps(agent: str, document: Mapping[str, Any]) -> Iterator[Tuple[str, str, Any]]:
+def _stamps(agent: str, document: Mapping[str, Any]) -> Iterator[tuple[str, str, Any]]:
     nodes = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
     for node in nodes:
         reported = at(nodes, node, "services", "status") if agent == "2.1" else at(nodes, node, "instance")
@@ -61,7 +61,7 @@ LOOK_SECONDS = 0.3
 OLD = 120
 
 
-def cluster_rows(cluster: Cluster, ages: Optional[Ages] = None, said: Sequence[str] = ()) -> dict[str, Any]:
+def cluster_rows(cluster: Cluster, ages: Ages | None = None, said: Sequence[str] = ()) -> dict[str, Any]:
     """Return the nodes and services, as in `--format json`.
 
     ages: seconds since each node evaluated its instances. said: warnings that contain their service's path.

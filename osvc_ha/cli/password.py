@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from typing import Optional
 
 import click
 
@@ -24,7 +23,7 @@ from osvc_ha.plugins.terminal import options, shape
 @shape.forwarded
 @shape.via
 @shape.output
-def command(service: str, task: str, allowed: bool, forwarded: Optional[int], via: str, form: str) -> None:
+def command(service: str, task: str, allowed: bool, forwarded: int | None, via: str, form: str) -> None:
     """Show the password of SERVICE. For the name of a project, that is the password of its backups.
 
     \b

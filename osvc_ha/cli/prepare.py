@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 import click
 
@@ -42,7 +42,7 @@ LOADING_SECONDS = 20.0
 @click.option("--after", multiple=True, metavar="SERVICE:CONTAINER:CONDITION", help="Wait for a container of another service.")
 @click.option("--provision", is_flag=True, help="Do nothing, except on the leader of a provision.")
 @options.source
-def command(snapshot: Optional[Path], node: str, **given: Any) -> None:
+def command(snapshot: Path | None, node: str, **given: Any) -> None:
     """Make the network, logins and files of SERVICE, and wait for what one container needs. Only OpenSVC calls this."""
     host = Host()
     read = options.Source(snapshot, node, host).read
@@ -53,9 +53,9 @@ class Needs(NamedTuple):
     """Holds the arguments of the command."""
 
     service: str
-    healthy: Tuple[str, ...]
-    stores: Tuple[str, ...]
-    after: Tuple[str, ...]
+    healthy: tuple[str, ...]
+    stores: tuple[str, ...]
+    after: tuple[str, ...]
     provision: bool
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Dict, List, Optional
+from typing import Any
 
 import click
 
@@ -52,9 +52,7 @@ def add_options(function: Callable[..., Any]) -> Callable[..., Any]:
     return REPOSITORY(CREDENTIALS(PASSWORD(schedule(click.option("--turn", is_flag=True, hidden=True)(function)))))
 
 
-def change_settings(
-    settings: Settings, repository: str, credentials: Optional[Path], password_file: Optional[Path], host: Host
-) -> Settings:
+def change_settings(settings: Settings, repository: str, credentials: Path | None, password_file: Path | None, host: Host) -> Settings:
     """Return the settings with what these options say."""
     if repository and repository != NODES and not URL.match(repository):
         raise ConfigError(f"--repository {hide_login(repository)}: write {NODES}, or a repository of restic such as sftp:USER@HOST:/PATH")
@@ -69,7 +67,7 @@ def change_settings(
     return settings
 
 
-def back_up(project: str, lists: bool, verify: bool, keep: Optional[int], here: bool, turn: bool, form: str, **given: Any) -> None:
+def back_up(project: str, lists: bool, verify: bool, keep: int | None, here: bool, turn: bool, form: str, **given: Any) -> None:
     """Do what the options ask for."""
     orders = Orders(STEP_SECONDS, shape.progress(), Host())
     cluster = orders.read()
@@ -133,7 +131,7 @@ def _set_up(project: str, settings: Settings, schedule: str, is_first: bool, ord
 def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
     """Each node writes to the repository itself. A folder has to be the same one on all of them."""
 
-    def ask(node: str) -> Optional[str]:
+    def ask(node: str) -> str | None:
         try:
             orders.reach(node, STEP_SECONDS).ask(repositories.try_repository, opened.repository, node)
         except HaError as error:
@@ -144,7 +142,7 @@ def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
         raise ConfigError(f"each node has to reach the repository, so the settings stay as they were: {'. '.join(errors)}")
 
 
-def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> Dict[str, Any]:
+def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> dict[str, Any]:
     record = read_record(project, orders.host)
     name = points.name_point(orders.host.now())
     if record.refusal:
@@ -172,11 +170,11 @@ def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> D
 
 def _list(project: str, settings: Settings, orders: Orders, form: str) -> None:
     opened, errors = repositories.open_repositories(settings.list_repositories(project), orders)
-    rows: Dict[str, Dict[str, Any]] = {}
+    rows: dict[str, dict[str, Any]] = {}
     for point, name in sorted((point, one.restic.name) for one in opened for point in one.points):
         row = {"backup": point.name, "time": point.time, "bytes": point.size, "whole": point.is_whole, "repositories": []}
         rows.setdefault(point.name, row)["repositories"].append(name)
-    lines: List[str] = [
+    lines: list[str] = [
         f"{page.written(row['time'])}  {row['backup']}  {spell_size(row['bytes'])}  {', '.join(row['repositories'])}"
         + ("" if row["whole"] else "  (lacks the folders of a node that was down)")
         for row in rows.values()
@@ -187,7 +185,7 @@ def _list(project: str, settings: Settings, orders: Orders, form: str) -> None:
     )
 
 
-def _verify(project: str, settings: Settings, parent: Optional[Path], orders: Orders) -> Dict[str, Any]:
+def _verify(project: str, settings: Settings, parent: Path | None, orders: Orders) -> dict[str, Any]:
     opened, errors = repositories.open_repositories(settings.list_repositories(project), orders)
     chosen, point = repositories.choose_point(opened, "", project)
     with recording_task(project, VERIFICATION, point.name, orders.read(), orders.host):

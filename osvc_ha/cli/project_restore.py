@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, List, Optional
+from typing import Any
 
 import click
 import yaml
@@ -49,9 +49,7 @@ def add_options(function: Callable[..., Any]) -> Callable[..., Any]:
     return point(name(directory(REPOSITORY(CREDENTIALS(PASSWORD(function))))))
 
 
-def restore(
-    project: str, point: str, name: str, directory: Optional[str], here: bool, seconds: int, yes: bool, form: str, **way: Any
-) -> None:
+def restore(project: str, point: str, name: str, directory: str | None, here: bool, seconds: int, yes: bool, form: str, **way: Any) -> None:
     """Bring a restore point back."""
     orders = importing.make_orders(min(max(seconds, 20), STEP_SECONDS), Host())
     name = name or project
@@ -112,7 +110,7 @@ def restore(
     return shape.show(form, {"backup": found.name, "messages": lines, "done": True}, lines)
 
 
-def _adapt_record(original: Record, name: str, directory: Optional[str], is_beside: bool, home: str) -> Record:
+def _adapt_record(original: Record, name: str, directory: str | None, is_beside: bool, home: str) -> Record:
     """name: "" for the project's own."""
     record = returning.move_record(
         original, directory or (os.path.join(os.path.dirname(original.directory), name) if name else original.directory)
@@ -143,7 +141,7 @@ def _adapt_record(original: Record, name: str, directory: Optional[str], is_besi
     return record._replace(home=home, files={**files, settings: (output.HEAD + yaml.safe_dump(options, sort_keys=False), 0o644, "0:0")})
 
 
-def _replace_project(name: str, record: Record, staged: staging.Staged, replaced: List[str], orders: Orders) -> List[str]:
+def _replace_project(name: str, record: Record, staged: staging.Staged, replaced: list[str], orders: Orders) -> list[str]:
     lines = list[str]()
     work = returning.Returning(record, orders)
     try:
@@ -167,7 +165,7 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
     return [*lines, *(f"{orders.local} keeps {path}" for path in work.kept), *_await_serving(name, orders)]
 
 
-def _import_project(record: Record, has_data: bool, orders: Orders) -> List[str]:
+def _import_project(record: Record, has_data: bool, orders: Orders) -> list[str]:
     """Import the project, and return a warning for each service whose folder is no longer replicated."""
     os.chdir(record.directory)
     ctx = click.get_current_context()
@@ -194,8 +192,8 @@ def _import_project(record: Record, has_data: bool, orders: Orders) -> List[str]
     return [f"! {group.path} now stays on {record.home}, because {group.pinned}" for group in pinned]
 
 
-def _await_serving(name: str, orders: Orders) -> List[str]:
-    refusals: List[str] = []
+def _await_serving(name: str, orders: Orders) -> list[str]:
+    refusals: list[str] = []
 
     def serves() -> bool:
         cluster = orders.read()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Dict, List
 
 import click
 
@@ -77,7 +76,7 @@ def _refuse(target: Target, recovery: Recovery, cluster: Cluster, lost: Sequence
         raise UnsafePlan(f"{target.path}: {why}; nothing was changed")
 
 
-def _holdings(target: Target, recovery: Recovery, cluster: Cluster) -> Dict[str, Holding]:
+def _holdings(target: Target, recovery: Recovery, cluster: Cluster) -> dict[str, Holding]:
     found = {cluster.local: recovery.holding(target.config, cluster, target.host)}
     for node in set(cluster.object(target.path).scope) & set(cluster.alive()) - {cluster.local}:
         try:
@@ -100,7 +99,7 @@ def _find_recovery(target: Target) -> Recovery:
     return recovery_of(target.system.name)
 
 
-def _describe(recovery: Recovery, held: Dict[str, Holding], first: str, lost: Sequence[str], orders: Sequence[Order]) -> Iterator[str]:
+def _describe(recovery: Recovery, held: dict[str, Holding], first: str, lost: Sequence[str], orders: Sequence[Order]) -> Iterator[str]:
     yield from (f"{node} has: {holding.words}" for node, holding in sorted(held.items()))
     yield f"the data of {first} counts; lost is {recovery.loss}"
     if lost:
@@ -108,7 +107,7 @@ def _describe(recovery: Recovery, held: Dict[str, Holding], first: str, lost: Se
     yield from (f"  on {order.node}: {order.command}" for order in orders)
 
 
-def _recover(target: Target, leave: List[Order], orders: List[Order], lost: Sequence[str], seconds: int) -> None:
+def _recover(target: Target, leave: list[Order], orders: list[Order], lost: Sequence[str], seconds: int) -> None:
     def has_left() -> bool:
         cluster = target.read()
         return not set(lost) & {*cluster.nodes, *cluster.object(target.path).scope}

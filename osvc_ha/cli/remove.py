@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import List, Tuple
 
 import click
 
@@ -64,7 +63,7 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
     shape.show(form, {**document, "messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])
 
 
-def _select_removal(word: str, cluster: Cluster, host: Host) -> Tuple[str, List[str]]:
+def _select_removal(word: str, cluster: Cluster, host: Host) -> tuple[str, list[str]]:
     """Return the project or the service's path, and those of its services that still exist."""
     if is_project(word, cluster):
         return word, list_members(word, cluster)

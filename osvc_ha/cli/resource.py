@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -71,8 +70,8 @@ def command(
     system_name: str,
     word: str,
     path: str,
-    within: Optional[float],
-    snapshot: Optional[Path],
+    within: float | None,
+    snapshot: Path | None,
     node: str,
     pairs: tuple[str, ...],
 ) -> None:

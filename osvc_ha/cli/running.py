@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import Any, Dict, List
+from typing import Any
 
 import click
 
@@ -124,7 +124,7 @@ def _restart_named(word: str, containers: Sequence[str], via: str, seconds: int,
     orders = _make_orders(seconds)
     cluster = orders.read()
     paths = selection.list_services(selection.select_named(word, containers, cluster))
-    rolled: Dict[str, Target] = {}
+    rolled: dict[str, Target] = {}
     for path in paths:
         running.refuse_other_images(path, orders)
         if cluster.object(path).topology == "flex":
@@ -149,7 +149,7 @@ def _make_orders(seconds: int) -> Orders:
     return orders
 
 
-def _show(paths: List[str], outcome: str, cluster: Cluster, yes: bool, form: str, notes: Sequence[str] = ()) -> None:
+def _show(paths: list[str], outcome: str, cluster: Cluster, yes: bool, form: str, notes: Sequence[str] = ()) -> None:
     lines = [f"{selection.spell_names(cluster.object(path))} {outcome}" for path in paths]
     lines += notes
     shape.show(form, {"services": paths, "messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.admin.operations.asking import Answer, ask_services
 from osvc_ha.agents.siblings import Evaluated, find_resources, list_resources
@@ -46,8 +46,8 @@ def judge(
     closed: Mapping[str, str],
     answers: Sequence[Answer] = (),
     survey: Survey = Survey(),  # noqa: B008
-    broken_links: Sequence[Tuple[str, str]] = (),
-) -> Tuple[Dict[str, str], List[Reason]]:
+    broken_links: Sequence[tuple[str, str]] = (),
+) -> tuple[dict[str, str], list[Reason]]:
     """Map each service to its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
     states = {}
     reasons = list(of_nodes(cluster, reports))
@@ -71,8 +71,8 @@ def judge(
 
 
 def _of_next_fault(
-    service: Object, cluster: Cluster, reports: Reports, stores: Sequence[Row], survey: Survey, broken_links: Sequence[Tuple[str, str]]
-) -> Iterator[Tuple[str, Optional[Reason]]]:
+    service: Object, cluster: Cluster, reports: Reports, stores: Sequence[Row], survey: Survey, broken_links: Sequence[tuple[str, str]]
+) -> Iterator[tuple[str, Reason | None]]:
     examined = survey.found.get(service.path, {})
     for row in (store for store in stores if store["service"] == service.path):
         if directory := examined.get(row["leader"], Examination()).full_directory:
@@ -88,9 +88,9 @@ def _of_next_fault(
             yield UNKNOWN if needs_examination(service) else SERVING, reason
 
 
-def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: Survey, said: Sequence[str]) -> List[str]:
+def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: Survey, said: Sequence[str]) -> list[str]:
     """Return the warnings of a service's resources that are in none of these sentences, each once with its nodes."""
-    nodes: Dict[str, List[str]] = {}
+    nodes: dict[str, list[str]] = {}
     service = cluster.object(path)
     systems = set(list_resources(service.config).values())
     for warning in list_warnings(service, cluster, reports, survey.found.get(path, {})):
@@ -117,7 +117,7 @@ def find_unserved(evaluated: Evaluated, cluster: Cluster, host: Host) -> Clients
     return found
 
 
-def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Reason]]:
+def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[tuple[str, Reason]]:
     """A firewall may close a port to other nodes and leave it open to clients, so a question that did not arrive changes no state."""
     own = [answer for answer in answers if answer.question.path == path]
     served = {answer.question.what for answer in own if not answer.refusal or answer.unreached}
@@ -130,7 +130,7 @@ def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Rea
             yield DEGRADED if what in served else DOWN, Reason(path, node, f"{what} does not serve clients there: {answer.refusal}")
 
 
-def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[str, str]) -> Iterator[Tuple[str, Reason]]:
+def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[str, str]) -> Iterator[tuple[str, Reason]]:
     for row in (store for store in stores if store["service"] == path):
         more = f"osvc-ha status {row['system']} --service {path}"
         if row["error"]:
@@ -168,7 +168,7 @@ def store_table(rows: Sequence[Row]) -> Any:
 
 def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
     """Yield each reason, and below it the next command."""
-    paths: Dict[Tuple[str, str, str], List[str]] = {}
+    paths: dict[tuple[str, str, str], list[str]] = {}
     for reason in reasons:
         paths.setdefault((reason["node"], reason["why"], reason["command"]), []).append(reason["path"])
     for (node, why, command), same in paths.items():
@@ -179,14 +179,14 @@ def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
 
 # For `status`: what this node's resources find when they ask their servers. One row for each data service, and HAProxy's listeners.
 
-StoreRow = Dict[str, Any]
+StoreRow = dict[str, Any]
 # The fact of cluster/backup_verdict.py. Only the node that took a backup has its record, and the agents carry the fact to the others.
 LAST_BACKUP = re.compile(rf"last good {BACKUP}: (\d+) (\w+) ago")
 
 
 def store_rows(
     cluster: Cluster, paths: Collection[str], listeners: Sequence[Listener], reports: Reports, evaluated: Evaluated, host: Host
-) -> List[StoreRow]:
+) -> list[StoreRow]:
     """Return the rows of the data services, as in `--format json`.
 
     The services are asked side by side, because each waits for a dead node.
@@ -219,7 +219,7 @@ def store_rows(
 
 def _ask(
     system: System[Any, Any, Any], path: str, rid: str, cluster: Cluster, evaluated: Evaluated, host: Host
-) -> Tuple[Optional[Group], Tuple[int, ...], str]:
+) -> tuple[Group | None, tuple[int, ...], str]:
     """Return the group, the age of this node's last backup, and why the group is unknown."""
     service = cluster.object(path)
     if system.reporting.group is None:
@@ -255,7 +255,7 @@ def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
     return ""
 
 
-def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[str, str]:
+def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> dict[str, str]:
     """Map listener to why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
     system = load_system("haproxy")
     found = {}

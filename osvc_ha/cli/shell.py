@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 import click
 from click.shell_completion import get_completion_class
@@ -34,7 +33,7 @@ def man() -> None:
     click.echo("\n".join(lines))
 
 
-def _commands(names: Tuple[str, ...], group: click.Group, context: click.Context) -> Iterator[Tuple[Tuple[str, ...], click.Command]]:
+def _commands(names: tuple[str, ...], group: click.Group, context: click.Context) -> Iterator[tuple[tuple[str, ...], click.Command]]:
     """Yield every command, including those in groups."""
     for name in group.list_commands(context):
         command = group.get_command(context, name)
@@ -44,7 +43,7 @@ def _commands(names: Tuple[str, ...], group: click.Group, context: click.Context
             yield (*names, name), command
 
 
-def _section(names: Tuple[str, ...], command: click.Command) -> Iterator[str]:
+def _section(names: tuple[str, ...], command: click.Command) -> Iterator[str]:
     context = click.Context(command, info_name=" ".join(names))
     yield f".SS {_text(' '.join((*names, *command.collect_usage_pieces(context))))}"
     yield from _paragraphs(command.help or "")

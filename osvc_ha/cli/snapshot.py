@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import click
 
@@ -32,7 +32,7 @@ READERS = {"2.1": cluster_from_v2, "3": cluster_from_v3}
 @options.source
 @shape.output
 def command(
-    out: Optional[Path], status: Optional[Path], agent: str, configs: tuple[str, ...], snapshot: Optional[Path], node: str, form: str
+    out: Path | None, status: Path | None, agent: str, configs: tuple[str, ...], snapshot: Path | None, node: str, form: str
 ) -> None:
     """Write a snapshot in JSON: the status, the objects' configs and the nodes' labels, without secrets.
 
@@ -45,7 +45,7 @@ def command(
         raise ConfigError("--config: requires --status; without it the configs are read from the agent")
     cluster, known = (_saved(status, agent, configs, node, host), None) if status else gather(snapshot, node, host, at_once=True)
     audit = {FIELD: known.document()} if known and known.whole else {}
-    taken = datetime.fromtimestamp(host.now(), timezone.utc).isoformat(timespec="seconds")
+    taken = datetime.fromtimestamp(host.now(), UTC).isoformat(timespec="seconds")
     text = json.dumps({**snapshot_of(cluster, cluster.containers, taken), **audit}, indent=1, sort_keys=True) + "\n"
     if out is None:
         click.echo(text, nl=False)

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, List, Optional, Tuple
+from typing import Any
 
 import click
 
@@ -35,8 +35,8 @@ from osvc_ha.plugins.terminal import listing, options, shape
 from osvc_ha.plugins.terminal.service import evaluate_quickly, evaluate_snapshot
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
-Page = Tuple[dict[str, Any], int]
-Systems = List[Tuple[System[Any, Any, Any], Any]]
+Page = tuple[dict[str, Any], int]
+Systems = list[tuple[System[Any, Any, Any], Any]]
 
 
 @click.command()
@@ -58,9 +58,9 @@ def command(
     names: tuple[str, ...],
     via: str,
     path: str,
-    snapshot: Optional[Path],
+    snapshot: Path | None,
     node: str,
-    settings: Optional[Path],
+    settings: Path | None,
     pairs: tuple[str, ...],
     form: str,
     watch: bool,
@@ -122,7 +122,7 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
         return Path(options.load_system("haproxy").parse({}).credentials_dir)
 
 
-def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, host: Host) -> None:
+def _add_projects(document: dict[str, Any], names: list[str], cluster: Cluster, host: Host) -> None:
     """Add the containers of each project that is named, and the state of its backups. The whole page gets only their warnings."""
     from osvc_ha.agents.orders import Orders
     from osvc_ha.project.backup.warnings import judge_backups
@@ -141,7 +141,7 @@ def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, 
             document["reasons"] += (Reason(project, "", warning)._asdict() for warning in verdict.warnings())
 
 
-def _select(name: str, cluster: Cluster) -> List[str]:
+def _select(name: str, cluster: Cluster) -> list[str]:
     """Return the path of a service, or those of a project. A bare name will do where only one service has it."""
     if full_path(name) in cluster.objects:
         return [full_path(name)]
@@ -157,7 +157,7 @@ def _select(name: str, cluster: Cluster) -> List[str]:
 
 
 def _page(
-    reader: options.Source, cluster: Cluster, paths: List[str], credentials: Path, evaluated: Evaluated, live: bool, via: str, host: Host
+    reader: options.Source, cluster: Cluster, paths: list[str], credentials: Path, evaluated: Evaluated, live: bool, via: str, host: Host
 ) -> dict[str, Any]:
     """live: the cluster is this node's, so its servers are asked."""
     reports = reports_in(cluster.agent, reader.status, cluster.local)

@@ -6,7 +6,6 @@ import importlib
 import os
 import sys
 from collections.abc import Sequence
-from typing import Optional
 
 import click
 
@@ -112,7 +111,7 @@ class Lazy(click.Group):
         """Return the commands in the order in which to learn them."""
         return list(COMMANDS)
 
-    def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import the command's module."""
         if cmd_name not in (*COMMANDS, *HANDLERS):
             return None
@@ -164,7 +163,7 @@ def run(words: Sequence[str]) -> None:
         _fail(words, "config", missing(error), USAGE)
     except PermissionError as error:
         _fail(words, "config", f"{error.filename or 'this'}: {error.strerror}; try as root, by sudo", USAGE)
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         _fail(words, "stopped", "stopped", STOPPED)
     except BrokenPipeError:
         # The reader has closed the pipe (`| head`). Python must not fail again when it flushes its buffers at the end.
@@ -185,7 +184,7 @@ def _try(error: click.ClickException) -> str:
     return f" (`{ctx.command_path} --help` shows how)" if ctx is not None else ""
 
 
-def _fail(words: Sequence[str], kind: str, message: str, code: int, found: Optional[dict[str, object]] = None) -> None:
+def _fail(words: Sequence[str], kind: str, message: str, code: int, found: dict[str, object] | None = None) -> None:
     from osvc_ha.cluster.agent_words import without_secrets
 
     line = " ".join(without_secrets(clean(message)).split())

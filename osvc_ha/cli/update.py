@@ -6,7 +6,6 @@ import os
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import List
 
 import click
 
@@ -83,7 +82,7 @@ def command(service: str, pull: bool, image: str, backup: bool, here: bool, seco
     return None
 
 
-def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -> List[str]:
+def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -> list[str]:
     """UnsafePlan if one service is named, and others would change too."""
     changed = deployment.find_changed_configs()
     earlier = deployment.earlier
@@ -99,7 +98,7 @@ def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -
     return [f"{path}: {how}" for path, how in sorted(lines.items())]
 
 
-def _show_preview(lines: List[str], project: str, backup: bool, form: str) -> None:
+def _show_preview(lines: list[str], project: str, backup: bool, form: str) -> None:
     offer = f"{project} is backed up first" if backup else "--backup takes a backup first" if project else "back up its stores first"
     lines = [*lines, f"{MIGRATIONS}; {offer}"]
     shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
@@ -191,7 +190,7 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     return shape.show(form, {"messages": lines, "done": True}, lines)
 
 
-def _find_last_update(paths: Sequence[str], orders: Orders) -> List[Version]:
+def _find_last_update(paths: Sequence[str], orders: Orders) -> list[Version]:
     own = (path for path in paths if has_containers(orders.read().object(path).config))
     versions = [version for path in own if (version := find_earlier(path, orders.host))]
     return [version for version in versions if version.replaced == max(other.replaced for other in versions)]

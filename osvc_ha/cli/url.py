@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from typing import Tuple
 from urllib.parse import quote
 
 import click
@@ -48,7 +47,7 @@ def command(service: str, name: str, revealed: bool, form: str) -> None:
     click.echo(json.dumps({"urls": urls}) if form == "json" else "\n".join(lines), file=unfiltered_stdout() if revealed else None)
 
 
-def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator[Tuple[str, str]]:
+def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator[tuple[str, str]]:
     """Yield the name and the URL of each listener and binding. A store's hidden password is a command that a shell replaces."""
     service = cluster.object(path)
     listeners = discover(cluster).listeners

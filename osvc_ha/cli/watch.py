@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import click
 
@@ -34,7 +34,7 @@ from osvc_ha.plugins.terminal import options, shape
 @click.option("--metrics-dir", type=click.Path(path_type=Path), help="Write them into this directory of the node exporter.")
 @click.option("--log-format", type=click.Choice(LOG_FORMATS), help="Default: as --format.")
 @click.option("--verbose", is_flag=True, help="Also log checks that found nothing to do.")
-def command(snapshot: Optional[Path], node: str, poll: float, form: str, log_format: Optional[str], verbose: bool, **given: Any) -> None:
+def command(snapshot: Path | None, node: str, poll: float, form: str, log_format: str | None, verbose: bool, **given: Any) -> None:
     """Follow SYSTEMs until SIGTERM: reconcile them after every change. SIGHUP causes a check now.
 
     \b

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.alphabets import ADDRESS, is_of, shown
 from osvc_ha.cluster.types import Cluster, Node
@@ -33,7 +32,7 @@ def address_of(node: Node, resolved: Mapping[str, str]) -> str:
     )
 
 
-def addresses_of(cluster: Cluster, nodes: Iterable[str]) -> Dict[str, str]:
+def addresses_of(cluster: Cluster, nodes: Iterable[str]) -> dict[str, str]:
     """Map node to address, for members of a group. ConfigError when this node has none; another node without one is left out."""
     known = (node for node in cluster.nodes.values() if node.name == cluster.local or node.address or cluster.resolved.get(node.name))
     found = {node.name: address_of(node, cluster.resolved) for node in known}
@@ -52,7 +51,7 @@ def _is_host(text: str) -> bool:
         return False
 
 
-def unlabelled(cluster: Cluster) -> Tuple[str, ...]:
+def unlabelled(cluster: Cluster) -> tuple[str, ...]:
     """Return the nodes whose address has to be resolved, sorted."""
     return tuple(sorted(name for name, node in cluster.nodes.items() if not node.address))
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import Tuple
 
 # A file's path is not secret, and neither is an empty value.
 NAMED = r"(?i)\b([\w.]*(?:pass|pwd|secret|token|credential|keyfile|_key)[\w.]*)"
@@ -18,7 +17,7 @@ UNITS = {"2.1": "opensvc-agent", "3": "opensvc-server"}
 # The object in which agent 3 stores the cluster's certificate.
 CERTIFICATE = "system/sec/cert"
 # What follows `om` in a command.
-Words = Tuple[str, ...]
+Words = tuple[str, ...]
 WORDS: Mapping[str, Mapping[str, Words]] = {
     "2.1": {
         "status": ("daemon", "status", "--format", "json"),
@@ -103,7 +102,7 @@ def list_provision_words(path: str) -> Words:
     return (path, "provision")
 
 
-def list_certificate_renewal(names: Sequence[str]) -> Tuple[Words, Words]:
+def list_certificate_renewal(names: Sequence[str]) -> tuple[Words, Words]:
     """Return the commands that make agent 3's certificate anew, for these names."""
     return (CERTIFICATE, "config", "update", "--set", f"alt_names={' '.join(names)}"), (CERTIFICATE, "certificate", "create")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.measures import Measure, Measures, spoken
@@ -76,7 +76,7 @@ class Verdict(NamedTuple):
             found.append(("backups", f"left to {self.backup.to} {self._spell_age(self.backup.passed)}"))
         return tuple(found)
 
-    def warnings(self) -> Tuple[str, ...]:
+    def warnings(self) -> tuple[str, ...]:
         """Return one sentence for each that has failed, hangs or is missed."""
         found = []
         for word, task in self._list_tasks():
@@ -101,14 +101,14 @@ class Verdict(NamedTuple):
             found += [Measure(name, value, {"task": word}) for name, value in numbers.items() if value is not None]
         return tuple(found)
 
-    def _list_tasks(self) -> Iterator[Tuple[str, Task]]:
+    def _list_tasks(self) -> Iterator[tuple[str, Task]]:
         return zip((BACKUP, VERIFICATION), (self.backup, self.verification))
 
     def _has_failed(self, task: Task) -> bool:
         """Has the last one failed? Once another node takes the backups, that node answers for them."""
         return task.failed > self.backup.passed
 
-    def _find_due_time(self, task: Task, word: str) -> Optional[float]:
+    def _find_due_time(self, task: Task, word: str) -> float | None:
         if task.pid:
             return task.hangs_from
         if word != BACKUP or not self.max_age:
@@ -120,7 +120,7 @@ class Verdict(NamedTuple):
         return f"{spoken(max(0.0, self.now - time))} ago"
 
 
-def read_max_age(service: Optional[Object]) -> float:
+def read_max_age(service: Object | None) -> float:
     """Return the seconds after which the service misses a backup; 0 when it expects none. A value that is no number counts as none."""
     if service is None:
         return 0.0

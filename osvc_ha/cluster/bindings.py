@@ -6,7 +6,7 @@ import hashlib
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Dict, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.listeners import Listener
@@ -57,14 +57,14 @@ class Binding(NamedTuple):
     name: str
     store: str
     database: str = ""
-    extensions: Tuple[str, ...] = ()
+    extensions: tuple[str, ...] = ()
     read_only: bool = False
     password: bool = True
     variable: str = ""
-    share: Tuple[str, ...] = ()
+    share: tuple[str, ...] = ()
     drop_on_purge: bool = False
-    databases: Tuple[str, ...] = ()
-    rights: Tuple[str, ...] = ()
+    databases: tuple[str, ...] = ()
+    rights: tuple[str, ...] = ()
     login: bool = True
 
     @property
@@ -98,10 +98,10 @@ class Access(NamedTuple):
     store: Store
     database: str
     owner: str
-    more: Tuple[Tuple[str, str], ...] = ()
+    more: tuple[tuple[str, str], ...] = ()
 
     @property
-    def parts(self) -> Tuple[Access, ...]:
+    def parts(self) -> tuple[Access, ...]:
         """One Access for each database, the main one first."""
         return tuple(Access(self.binding, self.store, *owned) for owned in ((self.database, self.owner), *self.more))
 
@@ -132,9 +132,9 @@ class Access(NamedTuple):
         return ConfigError(f"{self.binding.label}: {self.store.path} has a role or user {user} that this binding did not make; rename it")
 
 
-def bindings_of(service: Object) -> Tuple[Tuple[Binding, ...], Tuple[str, ...]]:
+def bindings_of(service: Object) -> tuple[tuple[Binding, ...], tuple[str, ...]]:
     """Return a service's bindings, and a sentence for each one that is written wrongly."""
-    written: Dict[str, Dict[str, str]] = {}
+    written: dict[str, dict[str, str]] = {}
     for key, value in settings_of(service, PREFIX).items():
         name, _, option = key.partition(".")
         if value:
@@ -216,7 +216,7 @@ def forbidden(binding: Binding, cluster: Cluster) -> Iterator[str]:
             yield f"{binding.label}: {binding.store} is in another namespace; add {shown(word)} to {key} in that store's [env]"
 
 
-def _list_databases(binding: Binding, store: Store) -> Tuple[str, ...]:
+def _list_databases(binding: Binding, store: Store) -> tuple[str, ...]:
     return tuple(dict.fromkeys((_database(binding, store), *binding.databases)))
 
 
@@ -275,4 +275,4 @@ class Login:
     generation: int = 0
     granted: str = ""
     rotating: bool = False
-    stores: Tuple[str, ...] = ()
+    stores: tuple[str, ...] = ()

@@ -9,7 +9,7 @@ import csv
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.types import Cluster, Object, filled, full_path, settings_of
@@ -34,7 +34,7 @@ class Container:
     name: str
     labels: Mapping[str, str]
     running: bool
-    published: Tuple[Tuple[str, int], ...] = ()
+    published: tuple[tuple[str, int], ...] = ()
     made: int = 0
 
     @property
@@ -43,7 +43,7 @@ class Container:
         return f"root/container/{self.name}"
 
 
-def container_of(entry: object) -> Optional[Container]:
+def container_of(entry: object) -> Container | None:
     """Return a Container from one entry of the list; None when the entry has another shape."""
     if not isinstance(entry, Mapping):
         return None
@@ -60,7 +60,7 @@ def container_of(entry: object) -> Optional[Container]:
     )
 
 
-def arguments(run_args: str) -> List[str]:
+def arguments(run_args: str) -> list[str]:
     """Return the words of a resource's run_args. ValueError where a quote is not closed, or it is too long.
 
     Agent 3 removes quotes around the whole value, as many people write it.
@@ -71,9 +71,9 @@ def arguments(run_args: str) -> List[str]:
     return shlex.split(words[0]) if len(words) == 1 and " " in words[0] else words
 
 
-def options_in(words: Sequence[str]) -> Dict[str, List[str]]:
+def options_in(words: Sequence[str]) -> dict[str, list[str]]:
     """Map each option of run_args to its values."""
-    found: Dict[str, List[str]] = {}
+    found: dict[str, list[str]] = {}
     for word, following in zip(words, (*words[1:], "")):
         if word.startswith("-"):
             name, equals, value = word.partition("=")
@@ -81,7 +81,7 @@ def options_in(words: Sequence[str]) -> Dict[str, List[str]]:
     return found
 
 
-def mounts_in(options: Mapping[str, List[str]]) -> Iterator[Dict[str, str]]:
+def mounts_in(options: Mapping[str, list[str]]) -> Iterator[dict[str, str]]:
     """Yield the fields of each --mount, together with the options of its volume."""
     for mount in options.get("--mount", ()):
         yield dict(field.removeprefix("volume-opt=").partition("=")[::2] for field in next(csv.reader([" ".join(mount.splitlines())])))
@@ -92,11 +92,11 @@ def is_running(entry: Mapping[str, Any]) -> bool:
     return str(entry.get("State", "running")).lower() == "running"
 
 
-def ports_bound(inspected: object) -> List[Mapping[str, Any]]:
+def ports_bound(inspected: object) -> list[Mapping[str, Any]]:
     """Return the ports that a container publishes while it runs, from ``GET /containers/<id>/json``, in the shape of the list."""
     config = inspected.get("HostConfig") if isinstance(inspected, Mapping) else None
     bindings = config.get("PortBindings") if isinstance(config, Mapping) else None
-    found: List[Mapping[str, Any]] = []
+    found: list[Mapping[str, Any]] = []
     for inside, outside in bindings.items() if isinstance(bindings, Mapping) else ():
         _, _, protocol = str(inside).partition("/")
         for binding in outside if isinstance(outside, list) else ():
@@ -106,13 +106,13 @@ def ports_bound(inspected: object) -> List[Mapping[str, Any]]:
     return found
 
 
-def _published(ports: object) -> Iterator[Tuple[str, int]]:
+def _published(ports: object) -> Iterator[tuple[str, int]]:
     for port in ports if isinstance(ports, (list, tuple)) else ():
         if isinstance(port, Mapping) and type(port.get("PublicPort")) is int and port.get("Type", "tcp") == "tcp":
             yield str(port.get("IP") or ""), port["PublicPort"]
 
 
-def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
+def containers_in(entries: Iterable[Any]) -> tuple[Container, ...]:
     """Return every well-formed entry, sorted by name, so that the order of the list does not matter.
 
     Of several with one name, those that do not run are left out: another engine may have the container now.
@@ -122,11 +122,11 @@ def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
         (container for container in read if container is not None),
         key=lambda container: (container.name, not container.running, -container.made, sorted(container.labels.items())),
     )
-    first: Dict[str, Container] = {}
+    first: dict[str, Container] = {}
     return tuple(container for container in found if first.setdefault(container.name, container) is container or container.running)
 
 
-def names_of_resources(cluster: Cluster) -> Dict[str, str]:
+def names_of_resources(cluster: Cluster) -> dict[str, str]:
     """Map container name to object path, for every container resource."""
     return {
         name_container(found, rid): path
@@ -143,7 +143,7 @@ def name_container(service: Object, rid: str) -> str:
     return filled(given, service) if given else f"{name if namespace == 'root' else f'{namespace}..{name}'}.{rid.replace('#', '.')}"
 
 
-def lasting_containers(service: Object) -> Dict[str, str]:
+def lasting_containers(service: Object) -> dict[str, str]:
     """Map resource to container name, for the containers that have to run as long as the service does."""
     return {
         rid: name_container(service, rid)
@@ -155,14 +155,14 @@ def lasting_containers(service: Object) -> Dict[str, str]:
     }
 
 
-def list_images(service: Object, node: str) -> Tuple[str, ...]:
+def list_images(service: Object, node: str) -> tuple[str, ...]:
     """Return the images of a service's containers on a node. One that only the agent can evaluate is left out."""
     sections = (keys for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable"))
     images = (filled(keys.get(f"image@{node}", keys.get("image", "")), service, node) for keys in sections)
     return tuple(dict.fromkeys(image for image in images if image and "{" not in image and not image.startswith("-")))
 
 
-def find_retried_containers(service: Object) -> Tuple[Dict[str, Tuple[str, Optional[int]]], Tuple[str, ...]]:
+def find_retried_containers(service: Object) -> tuple[dict[str, tuple[str, int | None]], tuple[str, ...]]:
     """Map each resource with the label ON_FAILURE to its container's name and its most restarts. Also return the wrong labels."""
     found = {}
     mistakes = []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 SQLITE = "SQLite"
 SQLITE_WAL = "SQLite with a write-ahead log"
@@ -67,7 +67,7 @@ class Database(NamedTuple):
         return f"{ascii(self.path)[1:-1]} has files of {self.product}, which copies may leave damaged after a power cut"
 
 
-def recognise_database(directory: str, names: Sequence[str]) -> Optional[Database]:
+def recognise_database(directory: str, names: Sequence[str]) -> Database | None:
     """Return the database that a directory with these names belongs to."""
     listing = f"/{'/'.join(names)}/"
     return next((Database(product, directory) for product, signs in _SIGNS.items() if all(sign.search(listing) for sign in signs)), None)

@@ -7,7 +7,7 @@ clients to another service.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.label_options import DNS_OPTIONS as OPTIONS
@@ -32,14 +32,14 @@ class Asked:
     path: str
     name: str
     target: str = INSTANCE
-    ttl: Optional[int] = None
+    ttl: int | None = None
     proxied: bool = False
 
 
-def names_asked(cluster: Cluster) -> Tuple[Tuple[Asked, ...], Tuple[Problem, ...]]:
+def names_asked(cluster: Cluster) -> tuple[tuple[Asked, ...], tuple[Problem, ...]]:
     """Return every name that a service asks for, in the order of paths, and every mistake."""
-    found: List[Asked] = []
-    problems: List[Problem] = []
+    found: list[Asked] = []
+    problems: list[Problem] = []
     for path in sorted(cluster.objects):
         sources, wrong = sources_of(cluster.objects[path], PREFIX)
         problems.extend(wrong)
@@ -48,8 +48,8 @@ def names_asked(cluster: Cluster) -> Tuple[Tuple[Asked, ...], Tuple[Problem, ...
     return tuple(found), tuple(problems)
 
 
-def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
-    values: Dict[str, Any] = {}
+def _asked(source: Labelled, problems: list[Problem]) -> list[Asked]:
+    values: dict[str, Any] = {}
     before = len(problems)
     for label in sorted(source.labels):
         option = label[len(PREFIX) :]
@@ -76,6 +76,6 @@ def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
     return [Asked(source.path, name, **rest) for name in dict.fromkeys(values["name"])]
 
 
-def tcp_services(cluster: Cluster) -> Set[str]:
+def tcp_services(cluster: Cluster) -> set[str]:
     """Return paths of the services with a listener for another protocol than HTTP, which no HTTP proxy can serve."""
     return {listener.path for listener in discover(cluster, ()).listeners if not listener.check.takes_path}

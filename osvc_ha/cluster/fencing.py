@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum
-from typing import Dict, FrozenSet, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, lasting_containers, name_container
@@ -36,11 +36,11 @@ class Duty(NamedTuple):
     """
 
     runs_here: bool
-    rivals: Tuple[str, ...]
+    rivals: tuple[str, ...]
     identity: str = ""
-    containers: Tuple[Tuple[str, str], ...] = ()
-    programs: Tuple[str, ...] = ()
-    directory: Optional[str] = None
+    containers: tuple[tuple[str, str], ...] = ()
+    programs: tuple[str, ...] = ()
+    directory: str | None = None
     may_pause: bool = False
     keeps_data: bool = False
     outlives_daemon: bool = False
@@ -53,9 +53,9 @@ class Elsewhere(NamedTuple):
     was_started: whether one has started it after this node; None if not all can tell.
     """
 
-    running: FrozenSet[str] = frozenset()
+    running: frozenset[str] = frozenset()
     is_undecided: bool = False
-    was_started: Optional[bool] = None
+    was_started: bool | None = None
 
 
 class Fate(Enum):
@@ -71,7 +71,7 @@ def is_failover(service: Object) -> bool:
     return service.topology != "flex" and service.orchestrate == "ha" and len(service.scope) > 1
 
 
-def find_duties(cluster: Cluster, reports: Reports, earlier: Mapping[str, Duty]) -> Dict[str, Duty]:
+def find_duties(cluster: Cluster, reports: Reports, earlier: Mapping[str, Duty]) -> dict[str, Duty]:
     """Return this node's duties by service. A daemon that starts or ends knows only some of its instances, so the others keep theirs."""
     is_complete = reports.get(cluster.local, Report()).state == "idle"
     duties = {path: duty for path, duty in earlier.items() if path in cluster.objects or not is_complete}
@@ -90,7 +90,7 @@ def _is_active(instance: Instance) -> bool:
     return instance.up or instance.state in ("starting", "restarting", "provisioning")
 
 
-def _list_rivals(service: Object, cluster: Cluster, reports: Reports, earlier: Optional[Duty]) -> Tuple[str, ...]:
+def _list_rivals(service: Object, cluster: Cluster, reports: Reports, earlier: Duty | None) -> tuple[str, ...]:
     """A missing node stays what it was."""
     rivals = []
     for node in service.scope:
@@ -105,7 +105,7 @@ def _list_rivals(service: Object, cluster: Cluster, reports: Reports, earlier: O
     return tuple(rivals)
 
 
-def _describe_duty(service: Object, runs_here: bool, rivals: Tuple[str, ...]) -> Duty:
+def _describe_duty(service: Object, runs_here: bool, rivals: tuple[str, ...]) -> Duty:
     resources = {rid: keys for rid, keys in service.config.items() if "#" in rid and not is_on(service, keys, "disable")}
     containers = tuple(
         ("podman" if keys.get("type") == "podman" else "docker", name_container(service, rid))
@@ -158,7 +158,7 @@ def look_elsewhere(service: Object, cluster: Cluster, reports: Reports) -> Elsew
     if own is not None and here and here.state == "starting":
         # The agent reports a start only at its end.
         own = reports[cluster.local].changes.get(service.path, own)
-    was_started: Optional[bool] = None
+    was_started: bool | None = None
     if own is not None and any(start is not None and start > own for start in starts.values()):
         was_started = True
     elif None not in starts.values():
@@ -184,13 +184,13 @@ def choose_fate(duty: Duty, elsewhere: Elsewhere, backing: Backing, terms: Terms
     return Fate.RESUME
 
 
-def list_runners(service: Object) -> Tuple[str, ...]:
+def list_runners(service: Object) -> tuple[str, ...]:
     """Return the nodes on which a service runs at rest. A failover service must have one at most."""
     instances = (service.instances.get(node) for node in service.scope)
     return tuple(instance.node for instance in instances if instance and instance.avail == "up" and instance.state == "idle")
 
 
-def list_surplus(service: Object, cluster: Cluster, reports: Reports) -> Tuple[str, ...]:
+def list_surplus(service: Object, cluster: Cluster, reports: Reports) -> tuple[str, ...]:
     """Return the nodes that have to stop a service which runs twice. The latest start stays, because its data has been replicated since.
 
     An instance that a person has frozen is left alone.
@@ -202,7 +202,7 @@ def list_surplus(service: Object, cluster: Cluster, reports: Reports) -> Tuple[s
     return tuple(node for node in runners if node != winner and find_persons_freeze(cluster, reports, node, service.path) is None)
 
 
-def find_wrong_label(service: Object) -> Tuple[str, ...]:
+def find_wrong_label(service: Object) -> tuple[str, ...]:
     """Return a warning if the label is neither true nor false."""
     is_unreadable = is_on(service, service.env, STOP_WITHOUT_AGENT, True) != is_on(service, service.env, STOP_WITHOUT_AGENT, False)
     if STOP_WITHOUT_AGENT in service.env and is_unreadable:

@@ -7,7 +7,7 @@ making any by themselves (agents/holds.py). Every other freeze is a person's.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import FrozenSet, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import HELD_AT, Cluster, Object
 
@@ -41,11 +41,11 @@ class Report(NamedTuple):
 
     state: str = ""
     since: float = 0.0
-    sees: Optional[FrozenSet[str]] = frozenset()
+    sees: frozenset[str] | None = frozenset()
     flags: Mapping[str, Flag] = {}
-    votes: Tuple[int, int] = (0, 0)
-    lines: Mapping[str, Tuple[Tuple[str, str], ...]] = {}
-    down: Mapping[str, Tuple[str, ...]] = {}
+    votes: tuple[int, int] = (0, 0)
+    lines: Mapping[str, tuple[tuple[str, str], ...]] = {}
+    down: Mapping[str, tuple[str, ...]] = {}
     warnings: Mapping[str, Mapping[str, Sequence[str]]] = {}
     starts: Mapping[str, float] = {}
     changes: Mapping[str, float] = {}
@@ -65,7 +65,7 @@ def is_held(reports: Reports, node: str, key: str) -> bool:
     return flag is not None and flag.is_hold
 
 
-def find_persons_freeze(cluster: Cluster, reports: Reports, node: str, key: str) -> Optional[float]:
+def find_persons_freeze(cluster: Cluster, reports: Reports, node: str, key: str) -> float | None:
     """Return when a person has frozen that node or instance; None if none has."""
     flag = reports.get(node, Report()).flags.get(key)
     if flag is None or flag.is_hold or REJOIN_LABEL in cluster.node(node).labels:
@@ -81,7 +81,7 @@ def has_missed_freeze(cluster: Cluster, reports: Reports, key: str, since: float
     return bool(times) and all(time is not None and time > since for time in times)
 
 
-def list_missed_freezes(cluster: Cluster, reports: Reports, since: float) -> Tuple[str, ...]:
+def list_missed_freezes(cluster: Cluster, reports: Reports, since: float) -> tuple[str, ...]:
     """Return the services that this node has to freeze too, so that it does not start what a person has stopped in its absence."""
     return tuple(
         path
@@ -108,7 +108,7 @@ def has_run_since(service: Object, cluster: Cluster, reports: Reports, moment: f
     return any(change < moment for change in changes)
 
 
-def find_peer_ahead(cluster: Cluster, reports: Reports) -> Optional[str]:
+def find_peer_ahead(cluster: Cluster, reports: Reports) -> str | None:
     """Return the peer whose release, and the starts that follow it, have to come before this node's.
 
     Agent 2.1 tries a missing node before it sends a heartbeat to the next one, so a heartbeat can take longer than the ready period.

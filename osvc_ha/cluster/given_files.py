@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Dict, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.bindings import beside
@@ -22,7 +22,7 @@ class GivenFile(NamedTuple):
 
     source: str
     key: str
-    rights: Tuple[int, int, int]
+    rights: tuple[int, int, int]
 
 
 def placeholder(binding: str, key: str) -> str:
@@ -30,7 +30,7 @@ def placeholder(binding: str, key: str) -> str:
     return f"<osvc.bind.{binding}.{key}>"
 
 
-def given_files_of(service: Object) -> Tuple[Dict[str, GivenFile], Tuple[str, ...]]:
+def given_files_of(service: Object) -> tuple[dict[str, GivenFile], tuple[str, ...]]:
     """Return a service's files by name, and a sentence for each one that is written wrongly."""
     found = {}
     mistakes = []

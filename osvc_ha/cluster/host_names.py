@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Dict, List
 
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.types import Sections
@@ -22,7 +21,7 @@ def is_from_docker(host_name: str) -> bool:
     return bool(re.fullmatch(f"[0-9a-f]{{{ID_LENGTH}}}", host_name))
 
 
-def list_unnamed(config: Sections) -> List[str]:
+def list_unnamed(config: Sections) -> list[str]:
     """Return the containers that would get another host name at each start. The others have one, or that of a shared namespace."""
     found = []
     for rid, keys in config.items():
@@ -32,7 +31,7 @@ def list_unnamed(config: Sections) -> List[str]:
     return found
 
 
-def read_host_names(config: Sections) -> Dict[str, Dict[str, str]]:
+def read_host_names(config: Sections) -> dict[str, dict[str, str]]:
     """Map the name of each container with a host name to its keywords for that; a container on every node may have several."""
     found = {}
     for rid, keys in config.items():

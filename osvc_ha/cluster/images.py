@@ -10,7 +10,7 @@ import hashlib
 import json
 import re
 from collections.abc import Mapping
-from typing import Any, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 # Podman leaves the algorithm out.
 ID = re.compile(r"(?:sha256:)?[0-9a-f]{64}\Z")
@@ -28,7 +28,7 @@ class Image(NamedTuple):
     id: str
     identity: str
     architecture: str
-    digests: Tuple[str, ...]
+    digests: tuple[str, ...]
 
     @property
     def is_from_registry(self) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.cluster.addresses import is_unspecified
 from osvc_ha.cluster.alphabets import FILE_PATH, GROUP, LONGEST_NAME, NODE, URL_PATH, is_of, shown
@@ -29,7 +29,7 @@ def port(text: str) -> int:
     return number
 
 
-def check(text: str) -> Tuple[Check, str]:
+def check(text: str) -> tuple[Check, str]:
     """Return the check and, for ``http:/path``, the path."""
     name, colon, path = text.partition(":")
     found = CHECKS.get(name)
@@ -98,7 +98,7 @@ def certificate(text: str) -> str:
     return text
 
 
-def words(text: str, read: Callable[[str], str]) -> Tuple[str, ...]:
+def words(text: str, read: Callable[[str], str]) -> tuple[str, ...]:
     """Parse several values, with commas or spaces between them, each once."""
     found = []
     for word in text.replace(",", " ").split():
@@ -111,12 +111,12 @@ def words(text: str, read: Callable[[str], str]) -> Tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def networks(text: str) -> Tuple[str, ...]:
+def networks(text: str) -> tuple[str, ...]:
     """Parse IP networks and addresses."""
     return words(text, network)
 
 
-def places(text: str) -> Tuple[str, ...]:
+def places(text: str) -> tuple[str, ...]:
     """Return where to listen: IP addresses, and names of node labels that hold one."""
     return words(text, _parse_place)
 
@@ -172,7 +172,7 @@ SHORTEST_TTL = 5
 LONGEST_TTL = 86400
 
 
-def parse_names(text: str) -> Tuple[str, ...]:
+def parse_names(text: str) -> tuple[str, ...]:
     """Parse DNS names, with commas or spaces between them."""
     return words(text, str)
 

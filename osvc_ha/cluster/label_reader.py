@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT, Check
@@ -14,12 +14,12 @@ from osvc_ha.cluster.label_sources import LEAST_NEAR, Labelled, is_near, unquote
 from osvc_ha.cluster.listeners import Listener, Placement, Problem
 from osvc_ha.planner.errors import ConfigError
 
-Placed = Tuple[Tuple[str, Placement], ...]
+Placed = tuple[tuple[str, Placement], ...]
 ENABLE = f"{PREFIX}enable"
 ASKED_TOGETHER = "haproxy's check_interval is for a whole Redis group and its Sentinels"
 
 # Options that not every type of check goes with: when, and why not.
-FITTING: Mapping[str, Tuple[Callable[[Check], bool], str]] = MappingProxyType(
+FITTING: Mapping[str, tuple[Callable[[Check], bool], str]] = MappingProxyType(
     {
         "send_proxy": (lambda check: check.proxy, "its protocol has no PROXY header"),
         "check_tls": (lambda check: check.tls, "HAProxy cannot make that check over TLS"),
@@ -36,13 +36,13 @@ AS_SAID = frozenset(OPTIONS) - {"enable", "target_port", "check", "check_port", 
 class Reader:
     """Reads one source: values by listener and option, and the problems found on the way."""
 
-    def __init__(self, source: Labelled, problems: List[Problem]) -> None:
+    def __init__(self, source: Labelled, problems: list[Problem]) -> None:
         self.source = source
         self.problems = problems
         # None is a value with a mistake: the listener that uses it stays closed.
-        self.values: Dict[str, Dict[str, Any]] = {}
-        self.shared: Dict[str, Any] = {}
-        self.said: Dict[Tuple[str, str], str] = {}
+        self.values: dict[str, dict[str, Any]] = {}
+        self.shared: dict[str, Any] = {}
+        self.said: dict[tuple[str, str], str] = {}
 
     def enabled(self) -> bool:
         """Has it opted in? Labels without ``enable`` get a warning; with ``enable=false`` they do not."""
@@ -126,12 +126,12 @@ class Reader:
 
 def is_closed(source: Labelled) -> bool:
     """Did somebody close this source on purpose, by ``enable = false`` or by removing the label? A misspelt label does not count."""
-    problems: List[Problem] = []
+    problems: list[Problem] = []
     opened = Reader(source, problems).enabled() or ENABLE in source.misspelt.values()
     return not opened and not any(problem.closes for problem in problems)
 
 
-def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
+def listeners_of(source: Labelled, placed: Placed, problems: list[Problem]) -> list[Listener]:
     """Return the listeners of one source, the unnamed one first; problems are appended."""
     listeners, wrong = _remembered(source, placed)
     problems.extend(wrong)
@@ -139,14 +139,14 @@ def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> L
 
 
 @lru_cache(maxsize=2048)
-def _remembered(source: Labelled, placed: Placed) -> Tuple[Tuple[Listener, ...], Tuple[Problem, ...]]:
+def _remembered(source: Labelled, placed: Placed) -> tuple[tuple[Listener, ...], tuple[Problem, ...]]:
     """From one check of a follower to the next, few labels change."""
-    problems: List[Problem] = []
+    problems: list[Problem] = []
     listeners = _read(source, placed, problems)
     return tuple(listeners), tuple(problems)
 
 
-def _read(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
+def _read(source: Labelled, placed: Placed, problems: list[Problem]) -> list[Listener]:
     reader = Reader(source, problems)
     enabled = reader.enabled()
     if ENABLE not in source.labels or enabled:
@@ -169,7 +169,7 @@ def _read(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Lis
     return listeners
 
 
-def _listener(reader: Reader, name: str, placed: Placed) -> Optional[Listener]:
+def _listener(reader: Reader, name: str, placed: Placed) -> Listener | None:
     source = reader.source
     values = {**reader.shared, **reader.values[name]}
     if None in values.values() or values.get("enable") is False:

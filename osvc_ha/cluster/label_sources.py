@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, shown
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, Container, arguments
@@ -42,7 +42,7 @@ def is_near(word: str, other: str) -> bool:
 
 
 @lru_cache(maxsize=10_000)
-def meant(key: str, prefix: str, options: Tuple[str, ...]) -> str:
+def meant(key: str, prefix: str, options: tuple[str, ...]) -> str:
     """Return the label that was probably meant by ``key``; empty when ``key`` is right, or no label of ours."""
     if key.startswith(prefix):
         return ""
@@ -62,12 +62,12 @@ def meant(key: str, prefix: str, options: Tuple[str, ...]) -> str:
 
 
 @lru_cache(maxsize=20_000)
-def may_hold(text: str, prefix: str, options: Tuple[str, ...]) -> bool:
+def may_hold(text: str, prefix: str, options: tuple[str, ...]) -> bool:
     """Can this text, of keys and arguments, contain a misspelt label? Cached, because most objects do not change."""
     return any(meant(word, prefix, options) for word in _WORDS.split(text))
 
 
-def _option(rest: str, options: Tuple[str, ...]) -> str:
+def _option(rest: str, options: tuple[str, ...]) -> str:
     """Convert ``_read_check`` to ``read.check``; empty when it does not end with an option, perhaps misspelt."""
     words = [word for word in _BETWEEN.split(rest) if word]
     for number in range(len(words)):
@@ -123,16 +123,16 @@ class Family(NamedTuple):
     """Labels of one purpose: their prefix and their options."""
 
     prefix: str
-    options: Tuple[str, ...]
+    options: tuple[str, ...]
 
-    def sort(self, labels: Mapping[str, str]) -> Tuple[Dict[str, str], Dict[str, str]]:
+    def sort(self, labels: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
         """Return its labels, and the misspelt ones -> the right one."""
         misspelt = {label: meant(label, self.prefix, self.options) for label in labels}
         return {key: value for key, value in labels.items() if key.startswith(self.prefix)}, {
             key: is_ for key, is_ in misspelt.items() if is_
         }
 
-    def misplaced(self, owner: Object) -> Iterator[Tuple[str, str]]:
+    def misplaced(self, owner: Object) -> Iterator[tuple[str, str]]:
         """Map labels in other sections than [env] to the right one."""
         for section, key in owner.misplaced_labels:
             is_ = key if key.startswith(self.prefix) else meant(key, self.prefix, self.options)
@@ -154,10 +154,10 @@ def is_ours(text: str) -> bool:
 
 MOST_REMEMBERED = 2048
 # (path, prefix) -> a copy of the config that was read last, and its sources and problems.
-_LAST_SOURCES: Dict[Tuple[str, str], Tuple[Sections, Tuple[List[Labelled], List[Problem]]]] = {}
+_LAST_SOURCES: dict[tuple[str, str], tuple[Sections, tuple[list[Labelled], list[Problem]]]] = {}
 
 
-def sources_of(owner: Object, prefix: str = PREFIX) -> Tuple[List[Labelled], List[Problem]]:
+def sources_of(owner: Object, prefix: str = PREFIX) -> tuple[list[Labelled], list[Problem]]:
     """Return every source of one object with a label of that prefix, or a misspelt one: [env] first, then resources by name."""
     # Most configs are the same from one reading of the cluster to the next, and comparing one takes a fiftieth of reading its labels.
     config, found = _LAST_SOURCES.get((owner.path, prefix), (None, ([], [])))
@@ -169,9 +169,9 @@ def sources_of(owner: Object, prefix: str = PREFIX) -> Tuple[List[Labelled], Lis
     return list(found[0]), list(found[1])
 
 
-def _read_sources(owner: Object, family: Family) -> Tuple[List[Labelled], List[Problem]]:
-    sources: List[Labelled] = []
-    problems: List[Problem] = []
+def _read_sources(owner: Object, family: Family) -> tuple[list[Labelled], list[Problem]]:
+    sources: list[Labelled] = []
+    problems: list[Problem] = []
     if not family.may_be_in(owner.label_text):
         return sources, problems
     if owner.env and not owner.referable:
@@ -191,7 +191,7 @@ def _read_sources(owner: Object, family: Family) -> Tuple[List[Labelled], List[P
     return sources, problems
 
 
-def _labels_in(keyword: str, args: str, family: Family) -> Dict[str, str]:
+def _labels_in(keyword: str, args: str, family: Family) -> dict[str, str]:
     if keyword != "run_args":
         what = "all nodes have the same listeners" if family.prefix == PREFIX else "all nodes have the same names"
         raise ConfigError(f"{shown(keyword)} has labels for some nodes only, but {what}; use run_args or [env]")
@@ -205,7 +205,7 @@ def _labels_in(keyword: str, args: str, family: Family) -> Dict[str, str]:
     return found
 
 
-def source_of_container(container: Container) -> Optional[Labelled]:
+def source_of_container(container: Container) -> Labelled | None:
     """Return the labels of a container that OpenSVC did not start; None when it has none of ours."""
     labels, misspelt = FAMILIES[PREFIX].sort(container.labels)
     who = f"container {container.name}"
@@ -251,7 +251,7 @@ def _is_referred_to(key: str, owner: Object) -> bool:
     return any(reference in value for keys in owner.config.values() for value in keys.values())
 
 
-def label_args(words: List[str], prefix: str = "") -> Iterator[Tuple[str, str]]:
+def label_args(words: list[str], prefix: str = "") -> Iterator[tuple[str, str]]:
     """Yield the labels with that prefix among a container's arguments: --label k=v, --label=k=v, -l k=v, -lk=v."""
     following = iter(words)
     for word in following:

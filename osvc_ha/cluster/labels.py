@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha.cluster.alphabets import NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT
@@ -28,16 +28,16 @@ class Claims:
     """The listeners so far, by what they claim. keys: listener by its key."""
 
     def __init__(self) -> None:
-        self.keys: Dict[str, Listener] = {}
-        self._ports: Dict[int, Listener] = {}
-        self._names: Dict[Tuple[int, str], Listener] = {}
+        self.keys: dict[str, Listener] = {}
+        self._ports: dict[int, Listener] = {}
+        self._names: dict[tuple[int, str], Listener] = {}
 
     def add(self, listener: Listener) -> None:
         """It gets what it claims."""
         self.keys[listener.key] = self._ports[listener.port] = listener
         self._names.update({(listener.port, name): listener for name in _names(listener)})
 
-    def rival(self, listener: Listener) -> Tuple[Optional[Listener], str]:
+    def rival(self, listener: Listener) -> tuple[Listener | None, str]:
         """Return the listener that has a part of the claim already, and which part that is. None when there is none."""
         first = self._ports.get(listener.port)
         if first is not None and not (listener.shares and listener.sharing == first.sharing):
@@ -73,7 +73,7 @@ PORT = f"{PREFIX}port"
 # The agent does not know: it has not evaluated the instance yet, or cannot load a driver.
 CANNOT_TELL = frozenset({"undef", "n/a", ""})
 
-Placed = Tuple[Tuple[str, Placement], ...]
+Placed = tuple[tuple[str, Placement], ...]
 
 
 def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), held: Iterable[str] = ()) -> Discovery:
@@ -83,9 +83,9 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
     services come before containers, because only this node knows the containers. held: the listeners that HAProxy has already,
     which keep their ports.
     """
-    problems: List[Problem] = []
-    found: List[Listener] = []
-    labelled: Set[str] = set()
+    problems: list[Problem] = []
+    found: list[Listener] = []
+    labelled: set[str] = set()
     usable = {name: node for name, node in cluster.nodes.items() if is_of(NODE, name)}
     for path in sorted(cluster.objects):
         sources, wrong = sources_of(cluster.objects[path])
@@ -111,7 +111,7 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
 
 
 @keep_last_answer
-def list_listeners(cluster: Cluster) -> Tuple[Listener, ...]:
+def list_listeners(cluster: Cluster) -> tuple[Listener, ...]:
     """Return the listeners of the services. Each application of a node asks this."""
     return discover(cluster).listeners
 
@@ -122,7 +122,7 @@ def discover_here(cluster: Cluster) -> Discovery:
     return discover(cluster, cluster.containers)
 
 
-def closed_services(cluster: Cluster) -> Tuple[str, ...]:
+def closed_services(cluster: Cluster) -> tuple[str, ...]:
     """Return the services whose listeners somebody closed on purpose.
 
     So a cluster without any listener may be right, and no failed reading.
@@ -146,7 +146,7 @@ def placement_of(owner: Object, node: Node) -> Placement:
     return Placement.READY if instance.avail in CANNOT_TELL and not instance.leaving else Placement.MAINT
 
 
-def _placed(owner: Object, usable: Mapping[str, Node], cluster: Cluster) -> Tuple[Placed, List[Problem]]:
+def _placed(owner: Object, usable: Mapping[str, Node], cluster: Cluster) -> tuple[Placed, list[Problem]]:
     """(node, placement) for the usable nodes of the scope, and the mistakes in the scope."""
     path = shown(owner.path)
     if not is_of(OBJECT_PATH, owner.path):
@@ -165,7 +165,7 @@ def _placed(owner: Object, usable: Mapping[str, Node], cluster: Cluster) -> Tupl
     return placed, wrong
 
 
-def _of_container(container: Container, owner: str, labelled: Set[str], local: str, problems: List[Problem]) -> List[Listener]:
+def _of_container(container: Container, owner: str, labelled: set[str], local: str, problems: list[Problem]) -> list[Listener]:
     """Return the listeners of a container's own labels. One that OpenSVC started has those of its service, which all nodes see."""
     source = source_of_container(container)
     if source is None:
@@ -189,8 +189,8 @@ def _of_container(container: Container, owner: str, labelled: Set[str], local: s
 
 
 def _without_clashes(
-    found: Iterable[Listener], problems: List[Problem], stopped: Mapping[str, int], held: frozenset[str]
-) -> List[Listener]:
+    found: Iterable[Listener], problems: list[Problem], stopped: Mapping[str, int], held: frozenset[str]
+) -> list[Listener]:
     """Return one listener for each port, or for each TLS name on it, and for each key: the first one.
 
     A second that is equal, of the same service, is no mistake.
@@ -244,5 +244,5 @@ def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Pr
             yield Problem(shown(candidate.path), f"{PREFIX}check", message, candidate.key, closes=False)
 
 
-def _redis_ports(owner: Object) -> Set[str]:
+def _redis_ports(owner: Object) -> set[str]:
     return {port or str(REDIS_PORT) for port in values_of(owner, "redis", "port")}

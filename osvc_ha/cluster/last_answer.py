@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, Optional, Tuple, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from osvc_ha.cluster.types import Cluster
 
@@ -13,7 +13,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def keep_last_answer(function: F) -> F:
     """Call a function again only for another Cluster object, which is its first argument, or for other values. Any thread may call."""
-    last: Optional[Tuple[Cluster, Tuple[object, ...], object]] = None
+    last: tuple[Cluster, tuple[object, ...], object] | None = None
 
     @wraps(function)
     def answer(cluster: Cluster, *values: object) -> object:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from itertools import combinations
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.types import Cluster
@@ -14,7 +14,7 @@ class Link(NamedTuple):
     """Describes the link from this node to another. round_trip: the median in milliseconds; None when no probe was answered."""
 
     node: str
-    round_trip: Optional[float]
+    round_trip: float | None
     probes: int
     lost: int
 
@@ -25,7 +25,7 @@ class Link(NamedTuple):
         return f"{self.node} {time} ms" + (f", {self.lost} of {self.probes} probes lost" if self.lost else "")
 
 
-def broken(cluster: Cluster, links: Iterable[Link], reports: Reports) -> Tuple[Tuple[str, str], ...]:
+def broken(cluster: Cluster, links: Iterable[Link], reports: Reports) -> tuple[tuple[str, str], ...]:
     """Return the pairs of living nodes that do not reach each other. A node lives when any agent hears it."""
     sees = {name: report.sees for name, report in reports.items() if report.sees and name in cluster.alive()}
     # Agent 3 keeps a lost node in the generations that it reports of itself.

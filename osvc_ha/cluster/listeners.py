@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import LABEL, address_of, is_address, is_unspecified
 from osvc_ha.cluster.alphabets import shown
@@ -61,7 +61,7 @@ class Listener:
     port: int
     target_port: int
     check: Check
-    nodes: Tuple[Tuple[str, Placement], ...]
+    nodes: tuple[tuple[str, Placement], ...]
     http_path: str = ""
     check_port: int = 0
     check_tls: bool = False
@@ -74,9 +74,9 @@ class Listener:
     sentinel_port: int = 26379
     auth: str = ""
     send_proxy: bool = False
-    allow: Tuple[str, ...] = ()
-    bind: Tuple[str, ...] = ()
-    accept_proxy: Tuple[str, ...] = ()
+    allow: tuple[str, ...] = ()
+    bind: tuple[str, ...] = ()
+    accept_proxy: tuple[str, ...] = ()
     idle_timeout: int = 0
     check_host: str = ""
     check_interval: int = 0
@@ -90,7 +90,7 @@ class Listener:
         return f"{self.path}:{self.name}"
 
     @property
-    def scope(self) -> Tuple[str, ...]:
+    def scope(self) -> tuple[str, ...]:
         """The nodes that may run it, in OpenSVC's order; its Sentinels run there too."""
         return tuple(node for node, _ in self.nodes)
 
@@ -100,11 +100,11 @@ class Listener:
         return bool(self.sni) or self.sni_default
 
     @property
-    def sharing(self) -> Tuple[bool, Tuple[str, ...], Tuple[str, ...]]:
+    def sharing(self) -> tuple[bool, tuple[str, ...], tuple[str, ...]]:
         """What all listeners of a shared port have alike: HAProxy reads the name only after that."""
         return self.shares, self.bind, self.accept_proxy
 
-    def placement(self, node: str) -> Optional[Placement]:
+    def placement(self, node: str) -> Placement | None:
         """Return the placement on one node, None when the node is not in scope."""
         return dict(self.nodes).get(node)
 
@@ -123,15 +123,15 @@ class Problem(NamedTuple):
     message: str
     listener: str = ""
     closes: bool = True
-    nodes: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
     shared: bool = False
 
 
 class Discovery(NamedTuple):
     """Every usable listener, in the order of paths, services before containers; and every mistake, sorted."""
 
-    listeners: Tuple[Listener, ...]
-    problems: Tuple[Problem, ...] = ()
+    listeners: tuple[Listener, ...]
+    problems: tuple[Problem, ...] = ()
 
 
 class RedisGroup(NamedTuple):
@@ -142,10 +142,10 @@ class RedisGroup(NamedTuple):
 
     id: str
     master: str
-    servers: Tuple[Tuple[str, str, int], ...]
+    servers: tuple[tuple[str, str, int], ...]
     sentinel_port: int
     auth: str
-    backends: Tuple[str, ...]
+    backends: tuple[str, ...]
     tls: bool = False
     cert: str = ""
 
@@ -179,7 +179,7 @@ def unbound(cluster: Cluster, listeners: Iterable[Listener]) -> Iterator[Problem
     wanted = [listener for listener in listeners if listener.bind]
     fronts = {*fronts_of(cluster), cluster.local} if wanted else set()
     for listener in wanted:
-        wrong: Dict[str, List[str]] = {}
+        wrong: dict[str, list[str]] = {}
         # Only this node knows its containers.
         for name in (cluster.local,) if listener.source == "container" else sorted(fronts):
             node = cluster.nodes.get(name)

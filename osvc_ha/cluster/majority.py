@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from enum import Enum
-from typing import FrozenSet, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.timers import find_earliest_takeover, find_longest_interval, find_ready_period
 from osvc_ha.cluster.types import Sections
@@ -58,7 +58,7 @@ class Terms(NamedTuple):
     """
 
     local: str
-    nodes: Tuple[str, ...]
+    nodes: tuple[str, ...]
     needs_majority: bool
     counts_arbitrators: bool
     silence: float
@@ -71,7 +71,7 @@ class Word(NamedTuple):
     """What this node's daemon knows of a node. hears: whose data that node has; None if unknown. is_beating: it is heard here."""
 
     state: str
-    hears: Optional[FrozenSet[str]] = None
+    hears: frozenset[str] | None = None
     is_beating: bool = True
 
 
@@ -84,12 +84,12 @@ class Signs(NamedTuple):
     """
 
     elapsed: float
-    words: Optional[Mapping[str, Word]] = None
+    words: Mapping[str, Word] | None = None
     is_alive: bool = False
     is_announced: bool = False
     unanswered: Mapping[str, float] = {}
-    deaf: FrozenSet[str] = frozenset()
-    votes: Tuple[int, int] = (0, 0)
+    deaf: frozenset[str] = frozenset()
+    votes: tuple[int, int] = (0, 0)
 
 
 class Backing(NamedTuple):
@@ -103,8 +103,8 @@ class Backing(NamedTuple):
     standing: Standing = Standing.BACKED
     lasted: float = 0.0
     unheard: float = 0.0
-    backers: FrozenSet[str] = frozenset()
-    witnesses: FrozenSet[str] = frozenset()
+    backers: frozenset[str] = frozenset()
+    witnesses: frozenset[str] = frozenset()
     is_joined: bool = False
 
     @property
@@ -152,7 +152,7 @@ def judge_backing(before: Backing, signs: Signs, terms: Terms) -> Backing:
     return Backing(standing, before.lasted + signs.elapsed if is_same else 0.0, unheard, backers, witnesses, is_joined)
 
 
-def _find_backers(words: Mapping[str, Word], signs: Signs, terms: Terms) -> FrozenSet[str]:
+def _find_backers(words: Mapping[str, Word], signs: Signs, terms: Terms) -> frozenset[str]:
     backers = {terms.local}
     for name, word in words.items():
         # A daemon that rejoins starts nothing yet.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from types import MappingProxyType
-from typing import Dict, List, Set
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.our_resources import REDIS_PORT, is_of, values_of
@@ -27,19 +26,19 @@ KEYWORDS: Mapping[str, Mapping[str, int]] = MappingProxyType(
 )
 
 
-def list_systems(service: Object) -> List[str]:
+def list_systems(service: Object) -> list[str]:
     """Return the systems of a service's resources that have such ports."""
     return [system for system in KEYWORDS if any(is_of(system, keys) for keys in service.config.values())]
 
 
-def list_resources(service: Object, system: str, node: str, more: Iterable[str] = ()) -> List[Dict[str, str]]:
+def list_resources(service: Object, system: str, node: str, more: Iterable[str] = ()) -> list[dict[str, str]]:
     """Return the keywords with ports of each resource of that system, and ``more``. One that is not set is empty."""
     names = [*KEYWORDS[system], *more]
     columns = [values_of(service, system, name, node) for name in names]
     return [dict(zip(names, row)) for row in zip(*columns)]
 
 
-def read_ports(path: str, system: str, keywords: Mapping[str, str]) -> Set[int]:
+def read_ports(path: str, system: str, keywords: Mapping[str, str]) -> set[int]:
     """Return the ports of one resource. ConfigError for a value that is no plain number."""
     ports = set()
     for keyword, default in KEYWORDS[system].items():
@@ -50,9 +49,9 @@ def read_ports(path: str, system: str, keywords: Mapping[str, str]) -> Set[int]:
     return ports - {0}
 
 
-def list_all_ports(cluster: Cluster) -> Set[int]:
+def list_all_ports(cluster: Cluster) -> set[int]:
     """Return the members' ports of all services on this node. The firewall reports one that cannot be read."""
-    ports: Set[int] = set()
+    ports: set[int] = set()
     for path, service in cluster.objects_here().items():
         for system in list_systems(service):
             for keywords in list_resources(service, system, cluster.local):

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from ipaddress import ip_address
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.alphabets import shown
@@ -25,13 +24,13 @@ from osvc_ha.planner.values import is_address, is_whole, same_host
 
 ANY = frozenset({"", "*", "0.0.0.0", "::"})
 # (address, port). An empty address is every address.
-Published = Tuple[str, int]
+Published = tuple[str, int]
 OPTIONS = ("-p", "--publish")
 # A range may have ten thousand ports, and no service has so many listeners.
 MOST = 1000
 
 
-def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Binds] = None) -> Tuple[Problem, ...]:
+def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Binds | None = None) -> tuple[Problem, ...]:
     """Return a problem for each listener whose port its own service needs on ``Problem.nodes``, and one if Traefik needs the port. Also one
     for a target port that is published where HAProxy does not ask.
 
@@ -49,7 +48,7 @@ def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Bind
     return tuple(found)
 
 
-def _out_of_reach(cluster: Cluster, listener: Listener, published: Tuple[Published, ...]) -> Iterator[Problem]:
+def _out_of_reach(cluster: Cluster, listener: Listener, published: tuple[Published, ...]) -> Iterator[Problem]:
     """HAProxy asks each node at its address, so it does not reach a port that is published on another one, such as loopback."""
     for port in sorted({listener.target_port, listener.check_port}) if not listener.target_host else ():
         ats = sorted({at for at, number in published if number == port})
@@ -73,7 +72,7 @@ def _misses(cluster: Cluster, node: str, at: str) -> bool:
     return not same_host(at, own) if is_address(own) else ip_address(at).is_loopback
 
 
-def _clash(cluster: Cluster, listener: Listener, published: Tuple[Published, ...], fronts: Mapping[str, Binds]) -> Optional[Problem]:
+def _clash(cluster: Cluster, listener: Listener, published: tuple[Published, ...], fronts: Mapping[str, Binds]) -> Problem | None:
     needed = [at for at, port in _needs(listener, published) if port == listener.port]
     binds = {node: _binds(cluster, listener, node, fronts.get(node, ())) for node in listener.scope} if needed else {}
     nodes = tuple(node for node in binds if any(_meet(cluster, node, binds[node], at) for at in needed))
@@ -97,7 +96,7 @@ def _clash(cluster: Cluster, listener: Listener, published: Tuple[Published, ...
 
 def _traefiks(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
     """Port -> node -> the address on which a Traefik of ours listens there."""
-    found: Dict[str, Dict[str, str]] = {}
+    found: dict[str, dict[str, str]] = {}
     for owner in cluster.objects.values():
         for node in owner.scope if tuple(values_of(owner, "traefikd", "bind")) else ():
             for at, https, http in zip(*(values_of(owner, "traefikd", name, node) for name in ("bind", "port", "http_port"))):
@@ -108,7 +107,7 @@ def _traefiks(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
 
 def _beside_traefik(
     cluster: Cluster, listener: Listener, traefiks: Mapping[str, Mapping[str, str]], fronts: Mapping[str, Binds]
-) -> Optional[Problem]:
+) -> Problem | None:
     """After a reboot HAProxy might be the first at the port, and no HTTP service of the node would be reached."""
     nodes = []
     for node, at in traefiks.get(str(listener.port), {}).items():
@@ -159,14 +158,14 @@ def covers(bind: str, address: str) -> bool:
     return bind in (("::",) if ":" in address else ANY) or same_host(bind, address)
 
 
-def published_by(owner: Object) -> Tuple[Published, ...]:
+def published_by(owner: Object) -> tuple[Published, ...]:
     """Return the ports of the node that the containers of one service take: ``-p 8080:80`` in their run_args."""
     args = (keys.get("run_args", "") for rid, keys in owner.config.items() if rid.startswith(RESOURCE_PREFIX))
     return tuple(mapping for text in args if "-p" in text for mapping in _published(filled(text, owner)))
 
 
 @lru_cache(maxsize=10_000)
-def _published(run_args: str) -> Tuple[Published, ...]:
+def _published(run_args: str) -> tuple[Published, ...]:
     try:
         words = arguments(run_args)
     except ValueError:

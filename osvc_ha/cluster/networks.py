@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Network
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.bindings import beside
@@ -63,10 +63,10 @@ class Member(NamedTuple):
     kind: str
     number: int
     service: str
-    names: Tuple[str, ...] = ()
-    networks: Mapping[str, Tuple[str, ...]] = {}
+    names: tuple[str, ...] = ()
+    networks: Mapping[str, tuple[str, ...]] = {}
     fixed: Mapping[str, str] = {}
-    udp: Tuple[Tuple[int, int], ...] = ()
+    udp: tuple[tuple[int, int], ...] = ()
     mac: str = ""
     own_dns: bool = False
 
@@ -75,9 +75,9 @@ class Table(NamedTuple):
     """Describes the networks of a project. nodes: in the order of their /24. internal: the networks without a route to the outside."""
 
     subnet: IPv4Network
-    nodes: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
     members: Mapping[str, Member] = {}
-    internal: Tuple[str, ...] = ()
+    internal: tuple[str, ...] = ()
 
     @property
     def resolver(self) -> str:
@@ -100,11 +100,11 @@ class Table(NamedTuple):
         """Return the address at which a node's containers reach a member."""
         return str(self.subnet[member.number]) if member.kind == ONE else f"{self.find_prefix(node)}.{member.number}"
 
-    def find_member(self, container: Joined, node: str) -> Optional[Member]:
+    def find_member(self, container: Joined, node: str) -> Member | None:
         """Return the member that has a container's address."""
         return next((member for member in self.members.values() if self.find_address(member, node) in container.options["--ip"]), None)
 
-    def list_names(self, networks: Collection[str], node: str) -> Iterator[Tuple[str, List[str]]]:
+    def list_names(self, networks: Collection[str], node: str) -> Iterator[tuple[str, list[str]]]:
         """Yield each address with its names, for a caller in these networks on this node. As in Docker, NAME.NETWORK is a name too."""
         for member in self.members.values():
             shared = {network: (*member.names, *member.networks[network]) for network in networks if network in member.networks}
@@ -138,7 +138,7 @@ def find_network(service: Object) -> str:
     return beside(service.path, name) if (name := service.env.get(JOINS, "")) else ""
 
 
-def list_needs(service: Object) -> Tuple[str, ...]:
+def list_needs(service: Object) -> tuple[str, ...]:
     """Return the paths of the services without which an application does not work."""
     return tuple(beside(service.path, name) for name in service.env.get(NEEDS, "").split())
 
@@ -148,7 +148,7 @@ class Joined(NamedTuple):
 
     name: str
     hosts: str
-    options: Mapping[str, List[str]]
+    options: Mapping[str, list[str]]
 
 
 def list_joined(service: Object, node: str) -> Iterator[Joined]:
@@ -186,7 +186,7 @@ def read_table(service: Object) -> Table:
         raise ConfigError(f"{PREFIX}subnet: {error}") from None
     nodes, internal = (tuple(labels.pop(key, "").split()) for key in ("nodes", "internal"))
     members = {}
-    owners = dict[Tuple[bool, int], str]()
+    owners = dict[tuple[bool, int], str]()
     for key, text in labels.items():
         if not key.startswith(MEMBER):
             raise ConfigError(f"{PREFIX}{shown(key)}: no such label; there are subnet, nodes, internal and {MEMBER}NAME")
@@ -197,7 +197,7 @@ def read_table(service: Object) -> Table:
 
 
 def _parse_member(label: str, text: str) -> Member:
-    words: Dict[str, List[List[str]]] = {}
+    words: dict[str, list[list[str]]] = {}
     for word in text.split():
         name, _, value = word.partition("=")
         if name not in WORDS or not re.fullmatch(WORDS[name], value, re.ASCII):
@@ -224,7 +224,7 @@ def _parse_member(label: str, text: str) -> Member:
     )
 
 
-def write_table(table: Table) -> Dict[str, str]:
+def write_table(table: Table) -> dict[str, str]:
     """Return the labels of a table."""
     labels = {"subnet": str(table.subnet), "nodes": " ".join(table.nodes), "internal": " ".join(table.internal)}
     labels.update({MEMBER + name: " ".join(_list_words(member)) for name, member in table.members.items()})

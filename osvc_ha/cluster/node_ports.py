@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Dict, List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.cluster import member_ports
 from osvc_ha.cluster.alphabets import shown
@@ -54,12 +54,12 @@ class Restriction(NamedTuple):
         return self.path.partition(OF_SYSTEM)[0]
 
 
-def read_words(service: Object, label: str) -> List[str]:
+def read_words(service: Object, label: str) -> list[str]:
     """Return the words of a label in [env]."""
     return filled(service.env.get(label, ""), service).strip("\"'").replace(",", " ").split()
 
 
-def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[Listener]) -> Optional[Restriction]:
+def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[Listener]) -> Restriction | None:
     """Return what a service's labels ask for; None if they close no port. ConfigError for a wrong label."""
     words = read_words(service, NODES_ONLY)
     if words in ([], [OPEN]):
@@ -86,7 +86,7 @@ def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[List
 
 def restrict_members(
     service: Object, system: str, ports: Collection[int], cluster: Cluster, peers: Iterable[str] = ()
-) -> Optional[Restriction]:
+) -> Restriction | None:
     """Return the restriction of the members' ports that the label does not name; None without any. ConfigError for a wrong label."""
     if read_words(service, NODES_ONLY) == [OPEN]:
         return None
@@ -105,7 +105,7 @@ def restrict_members(
     )
 
 
-def list_node_addresses(cluster: Cluster) -> List[str]:
+def list_node_addresses(cluster: Cluster) -> list[str]:
     """Return the known address of each node, sorted."""
     return sorted(filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items())))
 
@@ -120,7 +120,7 @@ def label_private(ports: Iterable[str]) -> dict[str, str]:
     return {NODES_ONLY: ",".join(f"{{env.{port}}}" for port in ports), CONTAINERS: BOUND}
 
 
-def list_member_ports(accesses: Mapping[str, Access], cluster: Cluster, of_all: bool = False) -> Dict[str, Restriction]:
+def list_member_ports(accesses: Mapping[str, Access], cluster: Cluster, of_all: bool = False) -> dict[str, Restriction]:
     """Return the restriction of each closed store whose members a client's own driver connects to, by binding.
 
     of_all: also of the private stores that are reached only through the listener.
@@ -136,7 +136,7 @@ def list_member_ports(accesses: Mapping[str, Access], cluster: Cluster, of_all: 
     return {name: restriction for name, restriction in found.items() if restriction}
 
 
-def _restrict_store(store: Object, system: str, cluster: Cluster) -> Optional[Restriction]:
+def _restrict_store(store: Object, system: str, cluster: Cluster) -> Restriction | None:
     if is_private(store):
         return read_restriction(store, cluster, ())
     resources = member_ports.list_resources(store, system, cluster.local)

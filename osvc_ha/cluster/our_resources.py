@@ -8,13 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.planner.types import ConfigT, System
 
 # System -> the keywords that decide about listeners, so a snapshot has them.
-SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
+SHOWN: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {"haproxy": ("bind",), "redis": ("port", "down_after"), "traefikd": ("bind", "port", "http_port")}
 )
 # Their defaults. The systems take them from here, because the core imports no system.
@@ -27,7 +27,7 @@ EVERYWHERE = ("*",)
 # A value with spaces has its quotes around the whole assignment, or after the equals sign.
 SET = r'"OSVC_HA_{0}=([^"]*)"|\bOSVC_HA_{0}=(?:"([^"]*)"|(\S*))'
 
-Binds = Tuple[str, ...]
+Binds = tuple[str, ...]
 
 
 def is_of(system: str, keys: Mapping[str, str]) -> bool:
@@ -42,7 +42,7 @@ def values_of(owner: Object, system: str, keyword: str, node: str = "") -> Itera
             yield filled(_value(keys, keyword, node), owner, node)
 
 
-def down_after_of(owner: Optional[Object], node: str) -> int:
+def down_after_of(owner: Object | None, node: str) -> int:
     """Return milliseconds for which a service's Sentinels wait for their master: by its redis resource, else by its [env]. 0: not known."""
     if owner is None:
         return 0
@@ -52,9 +52,9 @@ def down_after_of(owner: Optional[Object], node: str) -> int:
     return int(said) if re.fullmatch("[0-9]{1,7}", said) and int(said) <= LONGEST_DOWN_AFTER else 0
 
 
-def shown_of(keys: Mapping[str, str]) -> Dict[str, str]:
+def shown_of(keys: Mapping[str, str]) -> dict[str, str]:
     """Return the part of a section that a snapshot shows: those keywords, and what tells that the resource is ours."""
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     for system, keywords in SHOWN.items():
         if is_of(system, keys):
             found.update({key: value for key, value in keys.items() if key.partition("@")[0] in keywords})
@@ -73,12 +73,12 @@ def _value(keys: Mapping[str, str], keyword: str, node: str) -> str:
     return keys.get(f"{keyword}@{node}", keys.get(keyword, ""))
 
 
-def fronts_of(cluster: Cluster, bind: Optional[Binds] = None) -> Mapping[str, Binds]:
+def fronts_of(cluster: Cluster, bind: Binds | None = None) -> Mapping[str, Binds]:
     """Map node to the addresses on which HAProxy listens there. Without any haproxy resource in the cluster, every node may have one.
 
     bind: take these addresses instead, for every node that has HAProxy and for this one.
     """
-    found: Dict[str, Binds] = {}
+    found: dict[str, Binds] = {}
     for owner in cluster.objects.values():
         if any(map(is_front, owner.config.values())):
             for node in owner.scope:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping
-from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
 from osvc_ha.cluster.host_names import is_from_docker
@@ -23,11 +22,11 @@ KNOWN = {*WITH_VALUE, *SWITCHES, *OTHERS.split(), "blocking_pre_start", "blockin
 OWN = ("--ip", "--mac-address", "--publish", "-p", "--name")
 
 
-def _read_options(service: Object, rid: str) -> Dict[str, List[str]]:
+def _read_options(service: Object, rid: str) -> dict[str, list[str]]:
     return options_in(arguments(filled(service.config[rid].get("run_args", ""), service)))
 
 
-def _list_outer_facts(service: Object, rid: str) -> Tuple[object, ...]:
+def _list_outer_facts(service: Object, rid: str) -> tuple[object, ...]:
     """Return what the proxies know of a container. Traefik drops a router that two containers define differently."""
     options = _read_options(service, rid)
     labels = sorted(label for name in ("--label", "-l") for label in options.get(name, ()) if label.startswith(("traefik.", "osvc.")))
@@ -68,12 +67,12 @@ def find_hindrance(old: Object, new: Object) -> str:
     return ""
 
 
-def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> Tuple[List[str], List[str]]:
+def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> tuple[list[str], list[str]]:
     """Return the options of `docker run` for a second container, and its image with its command.
 
     keys: the evaluated section. replaced: the source of a mount -> the second container's own.
     """
-    options: List[str] = []
+    options: list[str] = []
     words = iter(arguments(keys.get("run_args", "")))
     for word in words:
         name, equals, value = word.partition("=")

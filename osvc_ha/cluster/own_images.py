@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import zlib
-from typing import Tuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
@@ -32,7 +31,7 @@ def declare_uid() -> int:
     return keyword.number("The uid and gid of the container and its files. 0: one of its own, from the service's name.", 0, 0, 2**31 - 1)
 
 
-def declare_run_args() -> Tuple[str, ...]:
+def declare_run_args() -> tuple[str, ...]:
     """Declare the keyword `run_args`."""
     return keyword.many("More options for the container, such as --memory=1g, separated by spaces.", str)
 

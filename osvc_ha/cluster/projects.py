@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import List
-
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import DATA, PROJECT
 from osvc_ha.cluster.types import Cluster, full_path
@@ -23,24 +21,24 @@ def locate_scheduler(project: str) -> str:
     return f"{project}/svc/{SCHEDULER}"
 
 
-def list_projects(cluster: Cluster) -> List[str]:
+def list_projects(cluster: Cluster) -> list[str]:
     """Return the names of all projects."""
     return sorted({read_namespace(path) for path, service in cluster.objects.items() if service.env.keys() & {PROJECT, DATA}})
 
 
-def list_imported(project: str, cluster: Cluster) -> List[str]:
+def list_imported(project: str, cluster: Cluster) -> list[str]:
     """Return the services that an import has written: all but the stores."""
     return sorted(path for path, service in cluster.objects.items() if read_namespace(path) == project and PROJECT in service.env)
 
 
-def list_stores(project: str, cluster: Cluster) -> List[str]:
+def list_stores(project: str, cluster: Cluster) -> list[str]:
     """Return the stores that an import has made."""
     bound = {binding.store for path in list_imported(project, cluster) for binding in bindings_of(cluster.objects[path])[0]}
     own = ((path, service) for path, service in cluster.objects.items() if read_namespace(path) == project)
     return sorted(path for path, service in own if path in bound or DATA in service.env)
 
 
-def list_members(project: str, cluster: Cluster) -> List[str]:
+def list_members(project: str, cluster: Cluster) -> list[str]:
     """Return all services of a project."""
     return [*list_imported(project, cluster), *list_stores(project, cluster), *cluster.objects.keys() & {locate_scheduler(project)}]
 
@@ -50,7 +48,7 @@ def is_project(name: str, cluster: Cluster) -> bool:
     return full_path(name) not in cluster.objects and name in list_projects(cluster)
 
 
-def select_services(name: str, cluster: Cluster) -> List[str]:
+def select_services(name: str, cluster: Cluster) -> list[str]:
     """Return the services of a project, or the one that is named. ConfigError for any other name."""
     if is_project(name, cluster):
         return list_members(name, cluster)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.cluster.label_sources import FAMILY, is_ours
 from osvc_ha.cluster.references import keys_named
@@ -42,14 +42,14 @@ def is_public(key: str, value: str) -> bool:
     return not any(word in lowered for word in SECRET_WORDS) and not any(embedded(value))
 
 
-def public_env(env: Mapping[str, str], shown: Iterable[str]) -> Dict[str, str]:
+def public_env(env: Mapping[str, str], shown: Iterable[str]) -> dict[str, str]:
     """Return the part of [env] that anyone may see. shown: the values of the other sections that are shown.
 
     Plans read labels and servers' settings, whose keys have a dot, and what these refer to. Any other value has to be plain, and no
     part of a value that is left out.
     """
     allowed = {key: value for key, value in env.items() if is_public(key, value)}
-    scoped: Dict[str, list[str]] = {}
+    scoped: dict[str, list[str]] = {}
     for key in allowed:
         scoped.setdefault(key.partition("@")[0], []).append(key)
     needed = {key for key in allowed if is_read(key) or ("." in key.partition("@")[0] and "command" not in key)}
@@ -63,7 +63,7 @@ def public_env(env: Mapping[str, str], shown: Iterable[str]) -> Dict[str, str]:
     return {key: value for key, value in allowed.items() if key in needed or (key in plain and key.partition("@")[0] not in parts)}
 
 
-def public_labels(labels: Iterable[Tuple[str, str]]) -> Iterator[Tuple[str, str]]:
+def public_labels(labels: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
     """Yield those that osvc_ha reads and anyone may see. Of Traefik's other middlewares only the kind, without any value."""
     for key, value in labels:
         if is_read(key) and is_public(key, value):
@@ -72,7 +72,7 @@ def public_labels(labels: Iterable[Tuple[str, str]]) -> Iterator[Tuple[str, str]
             yield kind[0], ""
 
 
-def container_out(entry: Mapping[str, Any]) -> Dict[str, Any]:
+def container_out(entry: Mapping[str, Any]) -> dict[str, Any]:
     """Name, state and the labels this project reads; without an image's other labels."""
     labels = entry.get("Labels")
     kept = labels.items() if isinstance(labels, Mapping) else ()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
-from typing import Any, Dict, Optional, Tuple, Union
+from typing import Any
 
 from osvc_ha.cluster.types import Instance, Sections, full_path
 from osvc_ha.planner.errors import ObserveError
@@ -18,7 +18,7 @@ HEAVIEST = 600_000_000
 PER_CONTAINER = 200
 PER_VALUE = 70
 
-Known = Dict[Tuple[Any, ...], Instance]
+Known = dict[tuple[Any, ...], Instance]
 
 
 def refuse_large(size: int, what: str) -> None:
@@ -33,7 +33,7 @@ def refuse_heavy(text: str, what: str) -> None:
         raise ObserveError(f"{what}: has so many values that they need more than {HEAVIEST // 1_000_000} MB of memory; is it a snapshot?")
 
 
-def parse_json(text: Union[str, bytes], what: str) -> Dict[str, Any]:
+def parse_json(text: str | bytes, what: str) -> dict[str, Any]:
     """Return a JSON object from text or bytes. ObserveError with ``what`` it is and the mistake."""
     if not text.strip():
         raise ObserveError(f"{what}: empty; was the writer interrupted?")
@@ -86,7 +86,7 @@ def text_at(document: Mapping[str, Any], where: str, key: str) -> str:
     return value
 
 
-def names_at(document: Mapping[str, Any], where: str, key: str) -> Tuple[str, ...]:
+def names_at(document: Mapping[str, Any], where: str, key: str) -> tuple[str, ...]:
     """Return the list of strings at ``key``; ObserveError when it is missing or of another type."""
     if key not in document:
         raise ObserveError(f"{_at(where, key)} is missing")
@@ -96,7 +96,7 @@ def names_at(document: Mapping[str, Any], where: str, key: str) -> Tuple[str, ..
     return tuple(value)
 
 
-def strings(values: Mapping[str, Any]) -> Dict[str, str]:
+def strings(values: Mapping[str, Any]) -> dict[str, str]:
     """Return a section or label set as strings; null is empty. Both agents answer some values as numbers or booleans."""
     return {str(key): value if type(value) is str else _text(value) for key, value in values.items()}
 
@@ -107,7 +107,7 @@ def _text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def sections_by_path(configs: Mapping[str, Sections]) -> Dict[str, Dict[str, Dict[str, str]]]:
+def sections_by_path(configs: Mapping[str, Sections]) -> dict[str, dict[str, dict[str, str]]]:
     """Return the object configs under full paths, every value a string; a section that is not an object is left out."""
     return {
         full_path(path): {name: strings(keys) for name, keys in sections.items() if isinstance(keys, Mapping)}
@@ -121,7 +121,7 @@ def actor_path(path: str) -> str:
     return full if path != "cluster" and full.split("/")[1] in ACTORS else ""
 
 
-def preferred(scope: Iterable[str], config: Sections, cluster_nodes: Tuple[str, ...]) -> Tuple[str, ...]:
+def preferred(scope: Iterable[str], config: Sections, cluster_nodes: tuple[str, ...]) -> tuple[str, ...]:
     """Return the scope in the order of the object's own ``nodes``, the placement preference.
 
     Agent 2.1 reports the scope sorted by name (monitor.py, update_services_config), and so without the preference. Nodes that the
@@ -134,7 +134,7 @@ def preferred(scope: Iterable[str], config: Sections, cluster_nodes: Tuple[str, 
     return tuple(dict.fromkeys([*(name for name in wanted if name in members), *reported]))
 
 
-def is_provisioned(value: object) -> Optional[bool]:
+def is_provisioned(value: object) -> bool | None:
     """Return the agents' values: true, "true" and "n/a" (nothing to provision) are True, "mixed" and "part provisioned" None."""
     if isinstance(value, str):
         return None if value.startswith(("mix", "part")) else not value.startswith("false")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
@@ -70,7 +70,7 @@ def _runs_container(service: Object, reports: Reports, node: str) -> bool:
     return not needed or bool(needed - set(reports.get(node, Report()).down.get(service.path, ())))
 
 
-def find_half_started(service: Object, cluster: Cluster, reports: Reports) -> Tuple[str, ...]:
+def find_half_started(service: Object, cluster: Cluster, reports: Reports) -> tuple[str, ...]:
     """Return the nodes with an instance of which only a part is down. An agent neither starts nor stops such an instance."""
     idle = (
         instance for instance in service.instances.values() if instance.avail == "warn" and instance.state == "idle" and not instance.frozen
@@ -91,7 +91,7 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
             yield Reason("", name, "frozen by a person or a drain", unfreeze)
 
 
-def _explain_hold(name: str, cluster: Cluster, reports: Reports) -> Tuple[str, str]:
+def _explain_hold(name: str, cluster: Cluster, reports: Reports) -> tuple[str, str]:
     """Return why osvc_ha has frozen a node, and the remedy."""
     alive = cluster.alive()
     missing = " and ".join(sorted(set(cluster.nodes) - set(alive)))
@@ -126,7 +126,7 @@ def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterato
             yield Reason(service.path, node, why, _on(node, spelled(cluster.agent, "thaw_instance", path=service.path)))
 
 
-def _why(service: Object, node: str, instance: Optional[Instance], cluster: Cluster, reports: Reports) -> Tuple[str, str]:
+def _why(service: Object, node: str, instance: Instance | None, cluster: Cluster, reports: Reports) -> tuple[str, str]:
     path = service.path
     report = reports.get(node, Report())
     om = f"om {path.removeprefix('root/')}"

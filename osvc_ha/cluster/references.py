@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Optional, Tuple
 
 _REFERENCE = re.compile(r"\{([^{}]*)\}")
 _DEEPEST = 4
@@ -22,7 +21,7 @@ def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_
     node: its own values, written KEY@NODE, come first.
     """
 
-    def look_up(word: str) -> Optional[str]:
+    def look_up(word: str) -> str | None:
         key = word.removeprefix("env.")
         if key == word:
             return words.get(word)
@@ -31,7 +30,7 @@ def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_
     return expanded(value, look_up)[0]
 
 
-def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int = _DEEPEST) -> Tuple[str, int]:
+def expanded(value: str, look_up: Callable[[str], str | None], deepest: int = _DEEPEST) -> tuple[str, int]:
     """Return (the value with its references filled in, the characters that they add). Past MOST_ADDED the value is unchanged.
 
     look_up: what stands between the braces -> its text; None leaves the reference.

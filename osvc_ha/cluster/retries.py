@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Cluster, Instance, Object
 
@@ -58,16 +58,16 @@ class Local(NamedTuple):
     is_stopped: bool = False
 
 
-Look = Tuple[str, str, str]
+Look = tuple[str, str, str]
 
 
 @dataclass(frozen=True)
 class History:
     """Holds what is remembered of a troubled service. own, others: the instances at the last reading, and since when they are so."""
 
-    own: Optional[Look] = None
+    own: Look | None = None
     own_since: float = 0.0
-    others: Tuple[Look, ...] = ()
+    others: tuple[Look, ...] = ()
     others_since: float = 0.0
     tries: int = 0
     tried_at: float = 0.0
@@ -106,7 +106,7 @@ def is_retried(service: Object, node: str, cluster: Cluster) -> bool:
     return instance.state in RETRIED and not is_frozen and _is_left_to_the_cluster(service, node, cluster)
 
 
-def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) -> Optional[Retry]:
+def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) -> Retry | None:
     """Return what this node does about its instance; None for nothing. tries: how often it has tried in a row."""
     if not is_troubled(service, cluster) or not _is_left_to_the_cluster(service, cluster.local, cluster):
         return None
@@ -123,7 +123,7 @@ def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) ->
     return retry if cluster.node(cluster.local).held and frees_standby else None
 
 
-def _choose_for_instance(service: Object, cluster: Cluster, local: Local, pause: float) -> Optional[Retry]:
+def _choose_for_instance(service: Object, cluster: Cluster, local: Local, pause: float) -> Retry | None:
     own = service.instances[cluster.local]
     has_failed = own.state in RETRIED
     is_half_started = own.avail == "warn" and bool(local.down)
@@ -139,7 +139,7 @@ def _choose_for_instance(service: Object, cluster: Cluster, local: Local, pause:
     return Retry(Remedy.CLEAR, pause, PATIENT_SECONDS if has_next else 0.0)
 
 
-def _choose_under_order(service: Object, cluster: Cluster, retry: Optional[Retry]) -> Optional[Retry]:
+def _choose_under_order(service: Object, cluster: Cluster, retry: Retry | None) -> Retry | None:
     """An order that cannot be reached stays, and the agents do nothing else for the service meanwhile."""
     if any(map(_is_at_work, _list_living(service, cluster))):
         return None
@@ -161,11 +161,11 @@ def _may_be_wanted(service: Object, cluster: Cluster, local: Local) -> bool:
     return cluster.agent == "2.1" and all(service.config.get(rid, {}).get("restart", "0") == "0" for rid in local.down)
 
 
-def _list_living(service: Object, cluster: Cluster) -> Tuple[Instance, ...]:
+def _list_living(service: Object, cluster: Cluster) -> tuple[Instance, ...]:
     return tuple(service.instances[node] for node in cluster.alive() if node in service.instances)
 
 
-def _list_rivals(service: Object, cluster: Cluster) -> Tuple[Instance, ...]:
+def _list_rivals(service: Object, cluster: Cluster) -> tuple[Instance, ...]:
     """Return the instances that could run in place of this node's. A service that runs on all its nodes has none."""
     if service.count_wanted() >= len(service.scope):
         return ()

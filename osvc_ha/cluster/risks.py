@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.freezes import Report, Reports
@@ -18,10 +18,10 @@ class Examination(NamedTuple):
     containers: those that run. full_directory: a store's data directory that has no room left.
     """
 
-    risks: Sequence[Tuple[str, str]] = ()
+    risks: Sequence[tuple[str, str]] = ()
     warnings: Mapping[str, Sequence[str]] = {}
     containers: Sequence[str] = ()
-    full_directory: Optional[str] = None
+    full_directory: str | None = None
 
 
 # Node -> what it has found.
@@ -29,7 +29,7 @@ Examinations = Mapping[str, Examination]
 
 
 def find_risks(
-    service: Object, cluster: Cluster, reports: Reports, examined: Examinations, broken_links: Sequence[Tuple[str, str]]
+    service: Object, cluster: Cluster, reports: Reports, examined: Examinations, broken_links: Sequence[tuple[str, str]]
 ) -> Iterator[Reason]:
     """Yield each reason for which a running service is not safe."""
     yield from _find_doubles(service, cluster, examined)
@@ -52,7 +52,7 @@ def is_frozen_for_failover(service: Object, cluster: Cluster) -> bool:
     return any(cluster.node(node).frozen or (node in service.instances and service.instances[node].frozen) for node in nodes)
 
 
-def list_warnings(service: Object, cluster: Cluster, reports: Reports, examined: Examinations) -> List[Reason]:
+def list_warnings(service: Object, cluster: Cluster, reports: Reports, examined: Examinations) -> list[Reason]:
     """Return the warnings of a service's resources on all living nodes. What a node has just found replaces what its agent shows."""
     found = []
     for node in cluster.alive():
@@ -71,7 +71,7 @@ def _find_doubles(service: Object, cluster: Cluster, examined: Examinations) -> 
     """The agents do not know of a container that was started by hand since their last check."""
     if service.topology == "flex":
         return
-    places: Dict[str, List[str]] = {}
+    places: dict[str, list[str]] = {}
     for node, found in examined.items():
         for name in found.containers:
             places.setdefault(f"the container {name}", []).append(node)
@@ -89,7 +89,7 @@ def _find_doubles(service: Object, cluster: Cluster, examined: Examinations) -> 
         yield Reason(service.path, "", why, f"{stop}  # on the node that is not to run it")
 
 
-def _find_absence(service: Object, node: str, cluster: Cluster, reports: Reports) -> Optional[Reason]:
+def _find_absence(service: Object, node: str, cluster: Cluster, reports: Reports) -> Reason | None:
     """Return why one of the service's nodes could not step in."""
     if not cluster.node(node).alive:
         return Reason(service.path, node, NODE_DOWN)

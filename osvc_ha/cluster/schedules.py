@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import Optional
 
 # Agent 3 runs a schedule without weeks only in those that the calendar year has. The first days of some years belong to week 53.
 ALL_WEEKS = " * 1-53"
@@ -12,7 +11,7 @@ UNITS = {"s": 1, "m": 60, "": 60, "h": 3600, "d": DAY}
 SIMPLE = re.compile(r"(?P<hours>~?\d\d:\d\d-\d\d:\d\d)?(?:@(?P<count>\d{1,6})(?P<unit>[smhd]?))?(?: (?P<days>\*|[a-z,-]+))?(?: 1-53)?\Z")
 
 
-def find_longest_pause(schedule: str) -> Optional[int]:
+def find_longest_pause(schedule: str) -> int | None:
     """Return the most seconds between two runs; None for a schedule that never runs, or that names dates, weeks or months."""
     found = SIMPLE.match(schedule.strip())
     interval = int(found["count"] or 0) * UNITS[found["unit"] or ""] if found else 0

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.label_options import port
 from osvc_ha.cluster.types import full_path
@@ -40,7 +40,7 @@ class Seedlist:
     name: str
     replica_set: str
     auth_source: str = ""
-    members: Tuple[Tuple[str, int], ...] = ()
+    members: tuple[tuple[str, int], ...] = ()
     service: str = ""
     tls: bool = False
 
@@ -56,7 +56,7 @@ class Seedlist:
         return f"mongodb://{seeds}/?{self.options}" + ("&tls=true" if self.tls else "")
 
 
-def parse_seedlists(text: str) -> Tuple[Seedlist, ...]:
+def parse_seedlists(text: str) -> tuple[Seedlist, ...]:
     """Parse ``db=n1:27017,n2,n3/admin?replicaSet=rs0`` or ``db=prod/svc/mongo``, several of them. ConfigError: the end of a sentence."""
     return tuple(_parse(word) for word in text.split())
 
@@ -79,7 +79,7 @@ def _parse(word: str) -> Seedlist:
     return Seedlist(name, replica_set, auth_source, members)
 
 
-def _member(text: str, word: str) -> Tuple[str, int]:
+def _member(text: str, word: str) -> tuple[str, int]:
     host, colon, number = text.partition(":")
     if not _HOST.match(host):
         raise ConfigError(f"{word!r}: {text!r} is not <host>[:<port>]; write the host's name, because clients compare names")
@@ -104,7 +104,7 @@ class _Stored(NamedTuple):
 
     replica_set: str
     auth_source: str
-    members: Tuple[Tuple[str, int], ...]
+    members: tuple[tuple[str, int], ...]
     tls: bool = False
 
 
@@ -116,7 +116,7 @@ def render_seedlist(seeds: Seedlist) -> str:
     return SEEDLIST_FORMAT.dump(_Stored(seeds.replica_set, seeds.auth_source, seeds.members, seeds.tls)) + "\n"
 
 
-def parse_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
+def parse_seedlist(text: str | None, name: str = "") -> Seedlist | None:
     """Return the seed list in the text of that file, as ``name``; None when there is no file, or it is damaged."""
     try:
         stored = SEEDLIST_FORMAT.load(text or "", "the seed list")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.retries import STOP_FAILED
@@ -45,7 +45,7 @@ class Fault(NamedTuple):
     kind: Kind
     why: str
     remedy: str
-    point: Optional[str] = None
+    point: str | None = None
 
 
 LOST_RULES = Fault(
@@ -70,8 +70,8 @@ class Condition(NamedTuple):
     """Holds a node's verdict on itself. faults: of the last check. doubted_at: since when the checks contradict the verdict."""
 
     is_sick: bool = False
-    faults: Tuple[Fault, ...] = ()
-    doubted_at: Optional[float] = None
+    faults: tuple[Fault, ...] = ()
+    doubted_at: float | None = None
 
 
 class Handover(NamedTuple):
@@ -81,11 +81,11 @@ class Handover(NamedTuple):
     """
 
     moves: Mapping[str, str] = {}
-    heirs: Mapping[str, Tuple[str, ...]] = {}
+    heirs: Mapping[str, tuple[str, ...]] = {}
     holds: bool = False
 
 
-def judge_disk(disk: Disk, strictly: bool) -> Optional[Fault]:
+def judge_disk(disk: Disk, strictly: bool) -> Fault | None:
     """Return what is wrong with a disk. strictly: for a node that is sick, or that is to take over."""
     point = shlex.quote(disk.point)
     if disk.is_read_only:
@@ -118,8 +118,8 @@ def plan_handover(cluster: Cluster, faults: Collection[Fault], healthy: Collecti
     peers = [node for node in cluster.alive() if node in healthy and node != cluster.local]
     # The stores use the node's own network.
     has_sick_disk = any(fault.kind is not Kind.NO_RULES for fault in faults)
-    moves: Dict[str, str] = {}
-    heirs: Dict[str, Tuple[str, ...]] = {}
+    moves: dict[str, str] = {}
+    heirs: dict[str, tuple[str, ...]] = {}
     # Otherwise the stores need this node's members for their majority, and only an agent that is not held restarts those.
     holds = 2 * len(peers) > len(cluster.nodes)
     for path, service in sorted(cluster.objects_here().items()):
@@ -152,7 +152,7 @@ def _can_run(service: Object, node: str, cluster: Cluster) -> bool:
     return instance.up or (bool(instance.provisioned) and not instance.frozen and not cluster.node(node).frozen)
 
 
-def find_stuck_service(cluster: Cluster, faults: Collection[Fault], waits: Mapping[str, float]) -> Optional[str]:
+def find_stuck_service(cluster: Cluster, faults: Collection[Fault], waits: Mapping[str, float]) -> str | None:
     """Return a service that the disk keeps the agent from stopping. waits: service -> the seconds since its move was first ordered."""
     kinds = {fault.kind for fault in faults}
     for path, waited in sorted(waits.items()):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Mapping
-from typing import Any, Dict, Tuple
+from typing import Any
 
 import osvc_ha
 from osvc_ha.cluster.containers import arguments
@@ -26,7 +26,7 @@ WHAT = "snapshot: "
 DEFAULT_KEYS = frozenset({"nodes", "topology", "orchestrate", "placement", "flex_min", "flex_max", "flex_target"})
 
 
-def snapshot_of(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), taken: str = "") -> Dict[str, Any]:
+def snapshot_of(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), taken: str = "") -> dict[str, Any]:
     """Return the document: plain JSON values, without secrets.
 
     containers: those of ``cluster.local``; by default those in ``cluster``. taken: the time, as in RFC 3339.
@@ -74,7 +74,7 @@ def cluster_from_snapshot(document: Mapping[str, Any], local: str = "") -> Clust
     )
 
 
-def containers_from_snapshot(document: Mapping[str, Any]) -> Tuple[Mapping[str, Any], ...]:
+def containers_from_snapshot(document: Mapping[str, Any]) -> tuple[Mapping[str, Any], ...]:
     """Return the containers seen on the node where it was taken, for ``labels.discover``."""
     found = document.get("containers") or []
     if not isinstance(found, list):
@@ -97,8 +97,8 @@ def _refuse_others(document: Mapping[str, Any]) -> None:
         )
 
 
-def _node_out(node: Node) -> Dict[str, Any]:
-    found: Dict[str, Any] = {"alive": node.alive, "frozen": node.frozen, "labels": dict(node.labels)}
+def _node_out(node: Node) -> dict[str, Any]:
+    found: dict[str, Any] = {"alive": node.alive, "frozen": node.frozen, "labels": dict(node.labels)}
     if node.last_heard:
         found["last_heard"] = dict(node.last_heard)
     return found
@@ -143,7 +143,7 @@ def _instance(node: str, instances: Mapping[str, Any], where: str, known: Known)
     return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, order)
 
 
-def _object_out(found: Object) -> Dict[str, Any]:
+def _object_out(found: Object) -> dict[str, Any]:
     return {
         "scope": list(found.scope),
         "topology": found.topology,
@@ -163,7 +163,7 @@ def _object_out(found: Object) -> Dict[str, Any]:
     }
 
 
-def public_config(config: Sections) -> Dict[str, Dict[str, str]]:
+def public_config(config: Sections) -> dict[str, dict[str, str]]:
     """Return the part of an object's config that anyone may see, without empty sections."""
     env = referable(config)
     kept = {name: _public_section(name, keys, env) for name, keys in config.items() if name != "env"}
@@ -171,7 +171,7 @@ def public_config(config: Sections) -> Dict[str, Dict[str, str]]:
     return {name: keys for name, keys in kept.items() if keys}
 
 
-def _public_section(name: str, keys: Mapping[str, str], env: Mapping[str, str]) -> Dict[str, str]:
+def _public_section(name: str, keys: Mapping[str, str], env: Mapping[str, str]) -> dict[str, str]:
     misplaced = {key: value for key, value in keys.items() if key.lower().startswith(FAMILY) and is_public(key, value)}
     if name == "DEFAULT":
         return {**misplaced, **{key: value for key, value in keys.items() if key in DEFAULT_KEYS}}

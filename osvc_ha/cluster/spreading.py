@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import Tuple
 
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.types import Cluster, Object
@@ -25,7 +24,7 @@ class Spreader:
         self._agent = agent
         self._earlier = earlier
         self._firsts: Counter[str] = Counter()
-        self._pairs: Counter[Tuple[str, ...]] = Counter()
+        self._pairs: Counter[tuple[str, ...]] = Counter()
         self._orders = {path: service.scope for path, service in earlier.items()}
         for service in cluster.objects.values():
             # A service of an import that was taken back has no container yet, and keeps its order.
@@ -50,11 +49,11 @@ class Spreader:
         # Agent 3 drops repeated and unknown names, so there a node that joins later is included.
         return " ".join((*order[:2], ALL_NODES) if self._agent == "3" else order)
 
-    def _choose_order(self, begins_at_home: bool) -> Tuple[str, ...]:
+    def _choose_order(self, begins_at_home: bool) -> tuple[str, ...]:
         first = self._home if begins_at_home else min(self._nodes, key=lambda node: (self._firsts[node], node != self._home))
         second = min((node for node in self._nodes if node != first), key=lambda node: self._pairs[first, node])
         return tuple(dict.fromkeys((first, second, *self._nodes)))
 
-    def _count(self, order: Tuple[str, ...]) -> None:
+    def _count(self, order: tuple[str, ...]) -> None:
         self._firsts.update(order[:1])
         self._pairs[order[:2]] += 1

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Dict, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.listeners import Listener, binds_of
@@ -15,7 +15,7 @@ from osvc_ha.planner.registry import load_store_kinds
 from osvc_ha.planner.store_kind import StoreKind
 from osvc_ha.planner.values import joined
 
-Endpoint = Tuple[str, int]
+Endpoint = tuple[str, int]
 # The records are constants of the source, so reading them leaves this module pure.
 KINDS = {kind.name: kind for kind in load_store_kinds()}
 BY_CHECK = {check: kind for kind in KINDS.values() for check in kind.checks}
@@ -38,7 +38,7 @@ class Store(NamedTuple):
     database: str
     tls: bool
     identity: str
-    client: Tuple[str, ...] = ()
+    client: tuple[str, ...] = ()
 
     @property
     def needs_certificate(self) -> bool:
@@ -52,7 +52,7 @@ class Store(NamedTuple):
         return f"{scheme}://{login}{joined(*at)}/{database}{query}"
 
 
-def choose_scheme(kind: StoreKind, tls: bool) -> Tuple[str, str]:
+def choose_scheme(kind: StoreKind, tls: bool) -> tuple[str, str]:
     """Return the scheme and the query of a store's URLs."""
     clients = kind.clients
     return clients.with_tls if tls and not clients.negotiates_tls else (clients.scheme, clients.query)
@@ -64,7 +64,7 @@ def name_kinds(kinds: Iterable[StoreKind]) -> str:
     return f"{', '.join(others)} or {last}" if others else last
 
 
-def store_listeners(listeners: Iterable[Listener]) -> Dict[str, Listener]:
+def store_listeners(listeners: Iterable[Listener]) -> dict[str, Listener]:
     """Map each store to its listener for writers."""
     return {listener.path: listener for listener in reversed(tuple(listeners)) if listener.check.name in BY_CHECK}
 

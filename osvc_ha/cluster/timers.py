@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import List, Optional
 
 from osvc_ha.cluster.types import Sections
 
@@ -24,7 +23,7 @@ class Heartbeat:
     interval: float = 5.0
 
 
-def parse_seconds(text: str) -> Optional[float]:
+def parse_seconds(text: str) -> float | None:
     """Parse ``15``, ``6s``, ``1m30s`` in seconds; None for anything else."""
     parts = DURATION.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text.strip():
@@ -52,7 +51,7 @@ def find_earliest_takeover(config: Sections, local: str, announced: bool) -> flo
     return max(silence, grace if announced else 0.0) + ready
 
 
-def list_heartbeats(config: Sections, local: str) -> List[Heartbeat]:
+def list_heartbeats(config: Sections, local: str) -> list[Heartbeat]:
     """Return the timers of each heartbeat on a node; the default ones without any."""
     return [read_heartbeat(keys, local) for name, keys in config.items() if name.startswith("hb#")] or [Heartbeat()]
 

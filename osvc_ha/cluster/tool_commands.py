@@ -9,7 +9,6 @@ import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePath
-from typing import List
 
 UTILITIES = r"""
     \[\[? : awk bzip2 cat cd chgrp chmod chown cp cron crond curl cut date du echo exit export false find grep gunzip gzip head id install
@@ -62,13 +61,13 @@ def _list_programs_of_script(script: str) -> Iterator[str]:
             yield words[0]
 
 
-def _split_commands(script: str) -> List[List[str]]:
+def _split_commands(script: str) -> list[list[str]]:
     lines = re.sub(r"(?m)^\s*#.*|\\\n", " ", script)
     lexer = shlex.shlex(lines, posix=True, punctuation_chars="();<>|&\n")
     lexer.whitespace = " \t\r"
     lexer.whitespace_split = True
     lexer.commenters = ""
-    commands: List[List[str]] = [[]]
+    commands: list[list[str]] = [[]]
     for word in lexer:
         if SEPARATOR.fullmatch(word):
             commands.append([])

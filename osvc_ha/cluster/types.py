@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.references import referable, referred
 from osvc_ha.planner.errors import ConfigError
@@ -47,17 +46,17 @@ class Node:
     held: bool = False
 
     @property
-    def address(self) -> Optional[str]:
+    def address(self) -> str | None:
         """The address at which other nodes reach it, if a label says so."""
         return _spelled(self.labels.get("osvc_ha_address", ""))
 
     @property
-    def public_address(self) -> Optional[str]:
+    def public_address(self) -> str | None:
         """The address at which clients outside the cluster reach it, if a label says so."""
         return _spelled(self.labels.get("osvc_ha_public_address", ""))
 
 
-def _spelled(label: str) -> Optional[str]:
+def _spelled(label: str) -> str | None:
     """Return an IP address in the spelling that servers use in their answers, a name unchanged, None for an empty label."""
     text = label.strip()
     return (address(text) if is_address(text) else text) or None
@@ -75,7 +74,7 @@ class Instance:
     avail: str
     overall: str = ""
     frozen: bool = False
-    provisioned: Optional[bool] = True
+    provisioned: bool | None = True
     state: str = "idle"
     removing: bool = False
     order: str = field(default="", compare=False)
@@ -107,7 +106,7 @@ class Object:
     """A service. ``path`` is always the full form namespace/kind/name. ``scope`` is OpenSVC's node order, the placement preference."""
 
     path: str
-    scope: Tuple[str, ...]
+    scope: tuple[str, ...]
     instances: Mapping[str, Instance]
     topology: str = "failover"
     orchestrate: str = ""
@@ -141,7 +140,7 @@ class Object:
         return "\n".join((*self.env, args, *(self.env.values() if "{env." in args else ()), *(key for _, key in self.misplaced_labels)))
 
     @cached_property
-    def misplaced_labels(self) -> Tuple[Tuple[str, str], ...]:
+    def misplaced_labels(self) -> tuple[tuple[str, str], ...]:
         """(section, key) of each label in a section where labels have no effect."""
         return tuple((name, key) for name, keys in self.config.items() if name != "env" for key in keys if key[:5].lower() == "osvc.")
 
@@ -153,7 +152,7 @@ class Object:
             return 1
         return min(int(said), len(self.scope)) if said.isascii() and said.isdecimal() else len(self.scope) if "#nodes" in said else 1
 
-    def placed(self) -> Tuple[str, ...]:
+    def placed(self) -> tuple[str, ...]:
         """Return the nodes that run it now, in scope order."""
         return tuple(node for node in self.scope if node in self.instances and self.instances[node].up)
 
@@ -173,7 +172,7 @@ class Cluster:
     objects: Mapping[str, Object]
     agent: str = "snapshot"
     quorum_enabled: bool = False
-    containers: Tuple[Mapping[str, object], ...] = ()
+    containers: tuple[Mapping[str, object], ...] = ()
     resolved: Mapping[str, str] = field(default_factory=lambda: _NONE)
 
     def node(self, name: str) -> Node:
@@ -195,7 +194,7 @@ class Cluster:
         more = f", and {len(names) - MOST_NAMED} more that `om ls` lists" if len(names) > MOST_NAMED else ""
         return f"its services are {', '.join(names[:MOST_NAMED])}{more}" if names else "it has no service"
 
-    def alive(self) -> Tuple[str, ...]:
+    def alive(self) -> tuple[str, ...]:
         """Return the nodes whose heartbeat is heard here, this one included, sorted."""
         return tuple(sorted(name for name, node in self.nodes.items() if node.alive))
 
@@ -216,22 +215,22 @@ class Cluster:
         instance = self.object(path).instances.get(node)
         return instance is not None and self.node(node).alive and not instance.leaving and (instance.up or instance.starting)
 
-    def own_scope(self, path: str) -> Tuple[str, ...]:
+    def own_scope(self, path: str) -> tuple[str, ...]:
         """Return the scope of an object that this node is one of; ConfigError when it is not."""
         scope = self.object(path).scope
         if self.local not in scope:
             raise ConfigError(f"service {path}: {self.local} is not in its scope ({' '.join(scope)})")
         return scope
 
-    def members(self, path: str, starting: bool = False) -> Tuple[str, ...]:
+    def members(self, path: str, starting: bool = False) -> tuple[str, ...]:
         """Return the nodes where an instance runs or is being started, in scope order. starting: this node counts, too."""
         return tuple(node for node in self.object(path).scope if self.runs(path, node) or (starting and node == self.local))
 
-    def staying(self, path: str) -> Tuple[str, ...]:
+    def staying(self, path: str) -> tuple[str, ...]:
         """Return the other members, which OpenSVC is not stopping, in scope order."""
         return tuple(node for node in self.members(path) if node != self.local)
 
-    def untold(self, path: str) -> Tuple[str, ...]:
+    def untold(self, path: str) -> tuple[str, ...]:
         """Return other living nodes of an object's scope without a report on their instance: their heartbeat is back, the report comes
         later."""
         found = self.object(path)
@@ -248,7 +247,7 @@ class Cluster:
             return False
         return not self.object(path).instances[self.local].frozen and not self.node(self.local).frozen
 
-    def standbys(self, path: str, after: str = "") -> Tuple[str, ...]:
+    def standbys(self, path: str, after: str = "") -> tuple[str, ...]:
         """Return the nodes where OpenSVC could start a service now, in scope order. after: go round the scope from this node."""
         service = self.object(path)
         first = service.scope.index(after) + 1 if after in service.scope else 0
@@ -257,7 +256,7 @@ class Cluster:
         nodes = (self.node(instance.node) for instance in idle if not instance.up)
         return tuple(node.name for node in nodes if node.alive and not node.frozen)
 
-    def other_instances(self, path: str) -> Tuple[Instance, ...]:
+    def other_instances(self, path: str) -> tuple[Instance, ...]:
         """Return the instances of an object on the other nodes."""
         found = self.objects.get(full_path(path))
         return tuple(instance for node, instance in found.instances.items() if node != self.local) if found else ()

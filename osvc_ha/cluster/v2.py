@@ -8,8 +8,8 @@ The follower makes the Cluster anew at each event. ``Objects`` then keeps the ob
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Dict, FrozenSet, Iterator, NamedTuple, Optional, Set, Tuple
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.reading import (
     Known,
@@ -34,7 +34,7 @@ Report = Mapping[str, Any]
 Entries = Mapping[str, Report]
 
 
-def cluster_from_v2(status: Mapping[str, Any], configs: Mapping[str, Sections], local: str, objects: Optional[Objects] = None) -> Cluster:
+def cluster_from_v2(status: Mapping[str, Any], configs: Mapping[str, Sections], local: str, objects: Objects | None = None) -> Cluster:
     """Return the cluster as the agent on ``local`` sees it.
 
     status: the answer to ``daemon_status``. configs: object path (any form) -> section -> key -> value, unevaluated.
@@ -73,7 +73,7 @@ def _entries(nodes: Mapping[str, Any], local: str) -> Entries:
     return nodes
 
 
-def _beating(status: Mapping[str, Any]) -> FrozenSet[str]:
+def _beating(status: Mapping[str, Any]) -> frozenset[str]:
     """Return the peers that any running heartbeat receiver hears. A stopped receiver still shows its last state, which is old."""
     return frozenset(
         peer
@@ -94,8 +94,8 @@ def _node(name: str, entry: Any, alive: bool, local: str) -> Node:
 class _Look(NamedTuple):
     """The input of the objects. nodes: each with its reports on configs and on instances, by path; the local node comes first."""
 
-    names: Tuple[str, ...] = ()
-    nodes: Tuple[Tuple[str, Report, Report], ...] = ()
+    names: tuple[str, ...] = ()
+    nodes: tuple[tuple[str, Report, Report], ...] = ()
     configs: Mapping[str, Sections] = {}
 
 
@@ -104,11 +104,11 @@ class Objects:
 
     def __init__(self) -> None:
         self._before = _Look()
-        self._made: Dict[str, Object] = {}
+        self._made: dict[str, Object] = {}
 
     def of(
-        self, entries: Mapping[str, Report], configs: Mapping[str, Sections], names: Tuple[str, ...], local: str, where: str
-    ) -> Dict[str, Object]:
+        self, entries: Mapping[str, Report], configs: Mapping[str, Sections], names: tuple[str, ...], local: str, where: str
+    ) -> dict[str, Object]:
         """Map full path to Object. ObserveError names a field, below ``where``, that is missing or of a wrong type."""
         now = _Look(names, tuple(_reports(entries, local, where)), configs)
         changed = _changed(self._before, now)
@@ -120,7 +120,7 @@ class Objects:
         return self._made
 
 
-def _reports(entries: Mapping[str, Report], local: str, where: str) -> Iterator[Tuple[str, Report, Report]]:
+def _reports(entries: Mapping[str, Report], local: str, where: str) -> Iterator[tuple[str, Report, Report]]:
     """The local report comes first: where nodes disagree, it is the newest."""
     for name in sorted(entries, key=lambda node: (node != local, node)):
         services = some(entries[name], f"{where}.{name}", "services")
@@ -128,12 +128,12 @@ def _reports(entries: Mapping[str, Report], local: str, where: str) -> Iterator[
         yield name, some(services, below, "config"), some(services, below, "status")
 
 
-def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
+def _changed(before: _Look, now: _Look) -> set[str] | None:
     """Return the short paths of the objects that changed; None when there are other objects or nodes than before."""
     if before.names != now.names or [node[0] for node in before.nodes] != [node[0] for node in now.nodes]:
         return None
     sections = [(old, new) for was, is_now in zip(before.nodes, now.nodes) for old, new in zip(was[1:], is_now[1:])]
-    changed: Set[str] = set()
+    changed: set[str] = set()
     for old, new in (*sections, (before.configs, now.configs)):
         if new is old:
             continue
@@ -146,11 +146,11 @@ def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
     return changed if same or not changed else None
 
 
-def _made(look: _Look, only: Optional[Set[str]], where: str) -> Dict[str, Object]:
+def _made(look: _Look, only: set[str] | None, where: str) -> dict[str, Object]:
     """Return all objects, or those of these paths."""
-    instances: Dict[str, Dict[str, Instance]] = {}
-    traits: Dict[str, Tuple[str, str]] = {}
-    scopes: Dict[str, Tuple[str, ...]] = {}
+    instances: dict[str, dict[str, Instance]] = {}
+    traits: dict[str, tuple[str, str]] = {}
+    scopes: dict[str, tuple[str, ...]] = {}
     known: Known = {}
     for name, reported_configs, statuses in look.nodes:
         below = f"{where}.{name}.services"
@@ -173,17 +173,17 @@ def _made(look: _Look, only: Optional[Set[str]], where: str) -> Dict[str, Object
 
 def _object(
     path: str,
-    scope: Tuple[str, ...],
+    scope: tuple[str, ...],
     instances: Mapping[str, Instance],
-    traits: Optional[Tuple[str, str]],
+    traits: tuple[str, str] | None,
     config: Sections,
-    names: Tuple[str, ...],
+    names: tuple[str, ...],
 ) -> Object:
     topology, orchestrate = traits or _declared(config)
     return Object(path, preferred(scope, config, names), instances, topology, orchestrate, config)
 
 
-def _actors(found: Report, only: Optional[Set[str]], where: str) -> Iterator[Tuple[str, str, Report]]:
+def _actors(found: Report, only: set[str] | None, where: str) -> Iterator[tuple[str, str, Report]]:
     """(full path, short path, entry) of all services and volumes, or of those in ``only``."""
     for short, value in found.items() if only is None else [(path, found[path]) for path in only if path in found]:
         path = actor_path(short)
@@ -194,7 +194,7 @@ def _actors(found: Report, only: Optional[Set[str]], where: str) -> Iterator[Tup
         yield path, short, value
 
 
-def _declared(config: Sections) -> Tuple[str, str]:
+def _declared(config: Sections) -> tuple[str, str]:
     """Topology and orchestrate from the config, for an object without a report on any instance."""
     default = config.get("DEFAULT", {})
     return default.get("topology") or "failover", default.get("orchestrate", "")

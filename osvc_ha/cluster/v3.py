@@ -8,7 +8,7 @@ in v2.py.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Dict, FrozenSet, Tuple
+from typing import Any
 
 from osvc_ha.cluster.reading import (
     Known,
@@ -61,7 +61,7 @@ def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], 
     )
 
 
-def list_beating_peers(entries: Mapping[str, Any], local: str) -> FrozenSet[str]:
+def list_beating_peers(entries: Mapping[str, Any], local: str) -> frozenset[str]:
     """Return the peers that any running heartbeat receiver of this node hears. entries: ``cluster.node``."""
     where = f"{STATUS}cluster.node.{local}"
     own = section(entries, f"{STATUS}cluster.node", local)
@@ -101,10 +101,10 @@ def _node(name: str, entries: Mapping[str, Any], beating: bool) -> Node:
     return Node(name, beating, _is_set(frozen_at), strings(labels), held=str(frozen_at).startswith(HELD_YEAR))
 
 
-def _objects(about: Mapping[str, Any], configs: Mapping[str, Sections], names: Tuple[str, ...], local: str) -> Dict[str, Object]:
+def _objects(about: Mapping[str, Any], configs: Mapping[str, Sections], names: tuple[str, ...], local: str) -> dict[str, Object]:
     where = f"{STATUS}cluster"
-    described: Dict[str, Mapping[str, Any]] = {}
-    instances: Dict[str, Dict[str, Instance]] = {}
+    described: dict[str, Mapping[str, Any]] = {}
+    instances: dict[str, dict[str, Instance]] = {}
     known: Known = {}
     aggregates = some(about, where, "object")
     for short in aggregates:
@@ -131,7 +131,7 @@ def _objects(about: Mapping[str, Any], configs: Mapping[str, Sections], names: T
     return {path: _object(path, described.get(path, {}), instances[path], configs.get(path, {}), names) for path in real}
 
 
-def _object(path: str, report: Mapping[str, Any], instances: Mapping[str, Instance], config: Sections, names: Tuple[str, ...]) -> Object:
+def _object(path: str, report: Mapping[str, Any], instances: Mapping[str, Instance], config: Sections, names: tuple[str, ...]) -> Object:
     scope = () if report.get("scope") is None else names_at(report, f"{STATUS}cluster.object.{path}", "scope")
     default = config.get("DEFAULT", {})
     return Object(

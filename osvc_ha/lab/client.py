@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from typing import Tuple
 
 import redis
 
@@ -44,7 +43,7 @@ class _Load(RedisList):
             raise Failure(self.peer, reply)
 
 
-def _judge(error: Exception, connected: bool) -> Tuple[Outcome, bool]:
+def _judge(error: Exception, connected: bool) -> tuple[Outcome, bool]:
     assert isinstance(error, Failure)
     if str(error.cause).startswith("NOREPLICAS"):
         return Outcome.NOREPLICAS, False

@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Tuple
 
 from osvc_ha.admin.drill.ledger import Summary
 from osvc_ha.planner.errors import ApplyError
@@ -121,7 +120,7 @@ def _reconnect(lab: DrbdLab, name: str, other: str) -> None:
     lab.bring_back(name)
 
 
-DRBD_SCENES: Tuple[DrbdScene, ...] = (
+DRBD_SCENES: tuple[DrbdScene, ...] = (
     DrbdScene("DRBD: OpenSVC moves the volume (planned)", _move, _stays, 5.0),
     DrbdScene("DRBD: the node that writes loses power", _dead, _boot, 30.0),
     DrbdScene("DRBD: the node that writes is cut off", _cut_off, _reconnect, 30.0),

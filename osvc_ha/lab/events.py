@@ -6,7 +6,6 @@ import contextlib
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Dict, List, Tuple
 
 from osvc_ha.planner.errors import ApplyError
 
@@ -34,9 +33,9 @@ class Event:
 class Way:
     """How a scene is meant to go. needs: events that have to happen. bars: events that must not happen. slow: events that get a remark."""
 
-    needs: Tuple[Event, ...] = ()
-    bars: Tuple[Event, ...] = ()
-    slow: Tuple[Event, ...] = ()
+    needs: tuple[Event, ...] = ()
+    bars: tuple[Event, ...] = ()
+    slow: tuple[Event, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -46,9 +45,9 @@ class Findings:
     events: what happened as intended. faults: why a scene fails. remarks: what was slower than usual.
     """
 
-    events: Tuple[str, ...] = ()
-    faults: Tuple[str, ...] = ()
-    remarks: Tuple[str, ...] = ()
+    events: tuple[str, ...] = ()
+    faults: tuple[str, ...] = ()
+    remarks: tuple[str, ...] = ()
 
     def __add__(self, other: Findings) -> Findings:
         return Findings(self.events + other.events, self.faults + other.faults, self.remarks + other.remarks)
@@ -61,7 +60,7 @@ class Logs:
         self._directory = directory
         self._way = way
         files = (file for event in (*way.needs, *way.bars, *way.slow) for file in directory.glob(event.files))
-        self._sizes: Dict[Path, int] = {file: file.stat().st_size for file in files}
+        self._sizes: dict[Path, int] = {file: file.stat().st_size for file in files}
 
     def findings(self, seconds: float = LOG_SECONDS) -> Findings:
         """Compare the logs with the way. Waits so long for the events that have to happen."""
@@ -82,7 +81,7 @@ class Logs:
         instead = self._matches(event.files, event.instead) if event.instead else []
         return f"no log shows that {event.what}" + (f' (logged instead: "{instead[-1]}")' if instead else "")
 
-    def _matches(self, files: str, pattern: str) -> List[str]:
+    def _matches(self, files: str, pattern: str) -> list[str]:
         found = []
         for file in sorted(self._directory.glob(files)):
             with open(file, "rb") as log:

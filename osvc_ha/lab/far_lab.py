@@ -11,7 +11,6 @@ import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Dict, Tuple
 
 from osvc_ha.admin.drill import delay_line
 from osvc_ha.host import Host
@@ -41,7 +40,7 @@ def why_not() -> str:
     return apart.why_not() or ("" if os.access(delay_line.DEVICE, os.R_OK | os.W_OK) else f"{delay_line.DEVICE} cannot be used")
 
 
-def trips_of(profile: str) -> Tuple[Dict[Tuple[str, str], float], float]:
+def trips_of(profile: str) -> tuple[dict[tuple[str, str], float], float]:
     """Return the seconds of each direction's round trip, and the share of packets that it loses.
 
     100: milliseconds between all nodes. 100+1: with 1 % loss. far3: n3 is 150 ms from the others.
@@ -80,7 +79,7 @@ class Network:
         for (source, target), trip in self.trips.items():
             self._set(source, target, trip / 2, self._loss)
 
-    def drop(self, *ways: Tuple[str, str]) -> None:
+    def drop(self, *ways: tuple[str, str]) -> None:
         """Lose all packets in these directions, without a word to the sender."""
         for source, target in ways:
             self._set(source, target, 0.0, 1.0)
@@ -139,7 +138,7 @@ class FarLab(Lab):
         self.await_settled(PATIENCE)
         wait_until("two replicas", lambda: sorted(map(self.role, self.nodes)) == ["master", "slave", "slave"], PATIENCE)
 
-    def writers(self, tag: str, node: str, rate: float) -> Tuple[Client, ...]:
+    def writers(self, tag: str, node: str, rate: float) -> tuple[Client, ...]:
         """Start two writers on a node, through its HAProxy: one that keeps its connection, and one that connects for each write and waits
         10 s."""
         reconnecting = self._writer(f"{tag}-{node}-anew", node, min(rate, self.most_connections), True)

@@ -7,9 +7,10 @@ import json
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import asdict
 from functools import partial
-from typing import Any, ContextManager, List, NamedTuple
+from typing import Any, NamedTuple
 
 from osvc_ha.admin.drill.ledger import Summary, summarise
 
@@ -42,7 +43,7 @@ class Played(NamedTuple):
     refused: int
 
 
-def play(system: str, profile: str, faults: Sequence[str], say: Callable[[str], None], followers: bool = True) -> List[Played]:
+def play(system: str, profile: str, faults: Sequence[str], say: Callable[[str], None], followers: bool = True) -> list[Played]:
     """Return one group through these faults: the keys of FAULTS, or a number of idle seconds. profile: as ``far_lab.trips_of`` reads it."""
     rows = apart("-m", [__name__, system, profile, "followers" if followers else "alone", *faults], say)
     return [Played(fault, Summary(**seen), *rest) for fault, seen, *rest in rows]
@@ -83,7 +84,7 @@ def _cut(peers: int, both_ways: bool, seconds: float, lab: FarLab, leader: str) 
     lab.network.heal()
 
 
-Fault = Callable[[FarLab, str], ContextManager[None]]
+Fault = Callable[[FarLab, str], AbstractContextManager[None]]
 FAULTS: Mapping[str, Fault] = {
     "move": partial(_end, "stop"),
     "kill": partial(_end, "kill"),
@@ -94,7 +95,7 @@ FAULTS: Mapping[str, Fault] = {
 }
 
 
-def _perform(lab: FarLab, fault: str, tag: str) -> List[Any]:
+def _perform(lab: FarLab, fault: str, tag: str) -> list[Any]:
     lab.await_whole()
     leader = lab.await_master()
     clients = [client for node in lab.nodes if (node, fault) != (leader, "power") for client in lab.writers(tag, node, RATE)]

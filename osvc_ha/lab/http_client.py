@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
-from typing import List
 
 from osvc_ha.admin.drill.ledger import Op, Outcome
 from osvc_ha.machine.tls import client_context
@@ -33,7 +32,7 @@ class Visitor:
         self._method = method
         self._path = path
         self._context = client_context(ca)
-        self._free: List[HTTPConnection] = []
+        self._free: list[HTTPConnection] = []
 
     def operate(self, number: int) -> Op:
         """Return one request, with the number as its query. The time includes connecting."""
@@ -57,7 +56,7 @@ class Visitor:
             connection.request(self._method, f"{self._path}?{number}")
             answer = connection.getresponse()
             answer.read()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             connection.close()
             raise
         # A closed one would connect to the name by itself, and not to the node.

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.machine import processes
@@ -34,7 +34,7 @@ class HttpLab(Lab):
     system = "traefik"
 
     def __init__(self, *given: Any) -> None:
-        self.servers: Dict[str, Process] = {}
+        self.servers: dict[str, Process] = {}
         super().__init__(*given)
         self.certificate, _ = make_certificate(self.run.directory)
         self._journal = self.run.directory / "journal"

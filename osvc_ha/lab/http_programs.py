@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.issuing import self_signed
@@ -23,7 +22,7 @@ def why_no_traefik() -> str:
     return why_missing("traefik")
 
 
-def make_certificate(folder: Path, domain: str = DOMAIN) -> Tuple[Path, Path]:
+def make_certificate(folder: Path, domain: str = DOMAIN) -> tuple[Path, Path]:
     """Write cert.pem and key.pem for every name of the domain and of its nodes n1 to n3. The certificate is its own CA."""
     folder.mkdir(parents=True, exist_ok=True)
     certificate = folder / "cert.pem"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.admin.drill.ledger import summarise
 
 from .http_lab import HttpLab
@@ -39,7 +37,7 @@ def nobody(lab: HttpLab) -> None:
     lab.start("n1")
 
 
-HTTP_SCENES: Tuple[Scene[HttpLab], ...] = (
+HTTP_SCENES: tuple[Scene[HttpLab], ...] = (
     Scene("HTTP: OpenSVC moves a web service (planned)", move, Limits(2.0, MANY)),
     Scene("HTTP: one of its two nodes is lost", lose_node, Limits(2.0, 3)),
     Scene("HTTP: nobody has it, every node says 503, and it returns", nobody, Limits(2.5, MANY)),

@@ -10,7 +10,6 @@ import socket
 import struct
 import sys
 import time
-from typing import Tuple
 
 import bson
 from pymongo.errors import AutoReconnect, PyMongoError, ServerSelectionTimeoutError
@@ -25,7 +24,7 @@ PATIENCE = 0.1
 OP_MSG = 2013
 
 
-def answers(address: Tuple[str, int]) -> bool:
+def answers(address: tuple[str, int]) -> bool:
     """Does a mongod there say anything to ``hello``?"""
     body = bytes(5) + bson.encode({"hello": 1, "$db": "admin"})
     try:
@@ -36,7 +35,7 @@ def answers(address: Tuple[str, int]) -> bool:
         return False
 
 
-def _judge(error: Exception, connected: bool) -> Tuple[Outcome, bool]:
+def _judge(error: Exception, connected: bool) -> tuple[Outcome, bool]:
     if not connected or isinstance(error, ServerSelectionTimeoutError):
         return (Outcome.TIMEOUT if connected else Outcome.REFUSED), False
     # For its log. Not the error's text, which may quote the login.

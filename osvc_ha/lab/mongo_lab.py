@@ -65,7 +65,7 @@ class MongoLab(Lab):
                 with session(Peer(address, self.port), STATUS_SECONDS) as talk:
                     members = talk.ask("replSetGetStatus")["members"]
                     found[node] = next(str(member["stateStr"]) for member in members if member.get("self"))
-            except (Trouble, StopIteration):
+            except Trouble, StopIteration:
                 continue
         return found
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.admin.drill.ledger import summarise
 
 from .events import Event, Way, follower, stop_step
@@ -49,7 +47,7 @@ TIMED_OUT = Event("a member stood for election after its time-out", MEMBERS, "St
 HANDOVER = Way((stop_step("the primary stepped down before it stopped", "mongo", "step-down"), REQUESTED), slow=(TIMED_OUT,))
 TAKEOVER = Way((follower("the follower asked for an election", "mongo", "is asked to stand for election"), REQUESTED), slow=(TIMED_OUT,))
 
-MONGO_SCENES: Tuple[Scene[MongoLab], ...] = (
+MONGO_SCENES: tuple[Scene[MongoLab], ...] = (
     # Writes wait for a majority. A secondary that copied from the old primary first has to find another source.
     Scene("MongoDB: OpenSVC moves the primary (planned)", move_primary, Limits(outage=1.5), HANDOVER),
     # The driver repeats a write only once.

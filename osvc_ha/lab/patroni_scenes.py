@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.admin.drill.ledger import summarise
 
 from .events import Event, Way, follower, stop_step
@@ -44,7 +42,7 @@ PROMOTED = Event("a standby was promoted", "n*/pg/patroni.log", "promoted self t
 HANDOVER = Way((stop_step("the leader freed its key when it stopped", "patroni", "delete"), PROMOTED))
 TAKEOVER = Way((follower("the follower freed the leader key", "patroni", "have both died on the leader"), PROMOTED))
 
-PATRONI_SCENES: Tuple[Scene[PatroniLab], ...] = (
+PATRONI_SCENES: tuple[Scene[PatroniLab], ...] = (
     Scene("PostgreSQL: OpenSVC moves the leader (planned)", move_leader, LIMITS, HANDOVER),
     Scene("PostgreSQL: the leader and its Patroni are killed (SIGKILL)", kill_leader, LIMITS, TAKEOVER),
 )

@@ -9,7 +9,6 @@ import subprocess
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import List, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.deaths import Handle
@@ -23,7 +22,7 @@ class Process:
     Pause, resume and kill act on its whole process group if it leads one. Otherwise HAProxy's workers would continue during a pause.
     """
 
-    def __init__(self, name: str, pid: int, log: Optional[Path] = None, child: Optional[subprocess.Popen[bytes]] = None) -> None:
+    def __init__(self, name: str, pid: int, log: Path | None = None, child: subprocess.Popen[bytes] | None = None) -> None:
         self.name = name
         self.pid = pid
         self.log = log
@@ -32,7 +31,7 @@ class Process:
 
     @classmethod
     def start(
-        cls, name: str, argv: Sequence[str], log: Path, directory: Path, env: Optional[Mapping[str, str]] = None, held: bool = False
+        cls, name: str, argv: Sequence[str], log: Path, directory: Path, env: Mapping[str, str] | None = None, held: bool = False
     ) -> Process:
         """Start a program in a session of its own, so that the terminal's Ctrl-C reaches us and not it. See ``Run.start``."""
         try:
@@ -51,11 +50,11 @@ class Process:
         return cls(name, child.pid, log, child)
 
     @classmethod
-    def of_pidfile(cls, name: str, pidfile: Path) -> Optional[Process]:
+    def of_pidfile(cls, name: str, pidfile: Path) -> Process | None:
         """Return the living process in a pid file; None if there is none."""
         try:
             found = cls(name, int(pidfile.read_text().split()[0]))
-        except (OSError, ValueError, IndexError):
+        except OSError, ValueError, IndexError:
             return None
         if found.alive:
             return found
@@ -171,7 +170,7 @@ def await_stopped(pid: int, seconds: float = 10.0) -> bool:
     return True
 
 
-def _thread_states(pid: int) -> List[str]:
+def _thread_states(pid: int) -> list[str]:
     states = []
     # The process or one of its threads may end meanwhile.
     with contextlib.suppress(OSError):
@@ -181,7 +180,7 @@ def _thread_states(pid: int) -> List[str]:
     return states
 
 
-def residents(directory: Path) -> List[int]:
+def residents(directory: Path) -> list[int]:
     """Return the processes that belong to a directory: started in it, or with its name in their command line.
 
     For root, also those of other accounts.
@@ -190,7 +189,7 @@ def residents(directory: Path) -> List[int]:
     return sorted(pid for pid in map(int, filter(str.isdigit, os.listdir("/proc"))) if pid != os.getpid() and _lives(pid, str(directory)))
 
 
-def kill_residents(directory: Path, seconds: float = 10.0) -> List[int]:
+def kill_residents(directory: Path, seconds: float = 10.0) -> list[int]:
     """Send SIGKILL to the processes of a directory, and wait until their ports and files are free. Returns the survivors."""
     host = Host()
     left = residents(directory)

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import FrameType
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.planner.errors import ApplyError
 
@@ -46,7 +46,7 @@ class Reserved:
     addresses: as many as asked, such as 127.0.100.1, .2, .3. ports: consecutive, free on each address, and in no other reservation.
     """
 
-    def __init__(self, addresses: Tuple[str, ...], ports: Tuple[int, ...], *guards: socket.socket) -> None:
+    def __init__(self, addresses: tuple[str, ...], ports: tuple[int, ...], *guards: socket.socket) -> None:
         self.addresses = addresses
         self.ports = ports
         self._guards = guards
@@ -82,14 +82,14 @@ def reserve(addresses: int = 3, ports: int = 16, prefer: str = "") -> Reserved:
     raise ApplyError(f"no free loopback network from {NETWORKS[0]}.1 to {NETWORKS[-1]}.1 (guard port {GUARD_PORT}); end another run first")
 
 
-def _list_blocks(count: int, own: int) -> Iterator[Tuple[int, ...]]:
+def _list_blocks(count: int, own: int) -> Iterator[tuple[int, ...]]:
     for first in (*range(own, LAST_PORT - count, count), *range(FIRST_PORT, min(own, LAST_PORT - count), count)):
         yield tuple(range(first, first + count))
 
 
-def _guard_ports(ports: Sequence[int]) -> Optional[List[socket.socket]]:
+def _guard_ports(ports: Sequence[int]) -> list[socket.socket] | None:
     """Keep other reservations from these ports, for a server may listen on every address. None if one has some of them."""
-    guards: List[socket.socket] = []
+    guards: list[socket.socket] = []
     with contextlib.ExitStack() as opened:
         for group in {port // PORTS_A_GUARD for port in ports}:
             guards.append(opened.enter_context(socket.socket(socket.AF_UNIX)))
@@ -108,7 +108,7 @@ def _free(address: str, port: int) -> bool:
     return probe is not None
 
 
-def _bind(address: str, port: int) -> Optional[socket.socket]:
+def _bind(address: str, port: int) -> socket.socket | None:
     probe = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
         probe.bind((address, port))
@@ -134,9 +134,9 @@ class Run:
 
     def __init__(self, prefix: str = "osvc_ha-") -> None:
         self._prefix = prefix
-        self._processes: List[Process] = []
-        self._pidfiles: List[Path] = []
-        self._handlers: Dict[signal.Signals, Any] = {}
+        self._processes: list[Process] = []
+        self._pidfiles: list[Path] = []
+        self._handlers: dict[signal.Signals, Any] = {}
         self._ignore_until = 0.0
         self.directory = Path()
 
@@ -155,7 +155,7 @@ class Run:
         if left:
             raise ApplyError(f"processes {', '.join(map(str, left))} of {self.directory} survived SIGKILL; the directory is kept")
 
-    def _end(self, number: int, frame: Optional[FrameType]) -> None:
+    def _end(self, number: int, frame: FrameType | None) -> None:
         # A parent may follow Ctrl-C with SIGTERM at once. A second exception on the way to the clean-up would skip the clean-up.
         if time.monotonic() >= self._ignore_until:
             self._ignore_until = time.monotonic() + END_SECONDS
@@ -177,8 +177,8 @@ class Run:
         name: str,
         argv: Sequence[str],
         *,
-        env: Optional[Mapping[str, str]] = None,
-        pidfile: Optional[Path] = None,
+        env: Mapping[str, str] | None = None,
+        pidfile: Path | None = None,
         held: bool = False,
     ) -> Process:
         """Start a program; its output goes to ``<directory>/<name>.log``. ApplyError when it cannot be started.
@@ -203,7 +203,7 @@ class Run:
         self._processes.append(process)
         return process
 
-    def _end_all(self) -> List[int]:
+    def _end_all(self) -> list[int]:
         for pidfile in self._pidfiles:
             late = Process.of_pidfile(str(pidfile), pidfile)
             if late is not None:

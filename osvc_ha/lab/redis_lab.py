@@ -10,7 +10,7 @@ import json
 import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import yaml
 
@@ -41,7 +41,7 @@ class Lab:
     system = "redis"
 
     def __init__(
-        self, run: Run, reserved: Reserved, redis: Optional[Mapping[str, str]] = None, haproxy: Optional[Mapping[str, str]] = None
+        self, run: Run, reserved: Reserved, redis: Mapping[str, str] | None = None, haproxy: Mapping[str, str] | None = None
     ) -> None:
         self.run = run
         self.host = Host()
@@ -236,7 +236,7 @@ class Lab:
         answer = self._ask(node, self.sentinel_port, ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP))
         return str(answer[0]) if isinstance(answer, list) else ""
 
-    def role(self, node: str, port: Optional[int] = None) -> str:
+    def role(self, node: str, port: int | None = None) -> str:
         """Return master, slave, or "" without an answer. port: the port of the node's HAProxy, to see where it leads."""
         answer = self._ask(node, port or self.redis_port, ("ROLE",))
         return str(answer[0]) if isinstance(answer, list) else ""

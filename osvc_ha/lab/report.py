@@ -12,7 +12,11 @@ from dataclasses import asdict, dataclass
 from math import isfinite
 from pathlib import Path
 from statistics import median
-from typing import Dict, Optional, TextIO, Tuple
+from typing import TextIO
+
+lazy from rich.console import Console
+lazy from rich.markup import escape
+lazy from rich.table import Table
 
 from osvc_ha.admin.drill.ledger import Summary
 from osvc_ha.host import Host
@@ -41,12 +45,12 @@ class SceneResult:
     seen: Summary
     passed: bool
     why: str = ""
-    events: Tuple[str, ...] = ()
-    remarks: Tuple[str, ...] = ()
+    events: tuple[str, ...] = ()
+    remarks: tuple[str, ...] = ()
     number: int = 0
 
     @property
-    def cells(self) -> Tuple[str, ...]:
+    def cells(self) -> tuple[str, ...]:
         """Outage, failed writes, acknowledged writes, lost writes and verdict, as text."""
         seen = self.seen
         verdict = "pass" if self.passed else "FAIL"
@@ -102,10 +106,6 @@ def _passed(rows: Sequence[SceneResult]) -> bool:
 
 
 def _print_table(columns: Sequence[str], rows: Sequence[Sequence[str]], good: Sequence[bool], out: TextIO) -> None:
-    from rich.console import Console  # only a terminal pays for this import
-    from rich.markup import escape
-    from rich.table import Table
-
     table = Table()
     for column in columns:
         table.add_column(column)
@@ -124,10 +124,10 @@ class Case:
 
     name: str
     unit: str
-    runs: Tuple[float, ...]
-    limit: Optional[float] = None
-    worst_limit: Optional[float] = None
-    baseline: Tuple[float, ...] = ()
+    runs: tuple[float, ...]
+    limit: float | None = None
+    worst_limit: float | None = None
+    baseline: tuple[float, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -136,9 +136,9 @@ class Entry:
 
     value: float
     unit: str
-    baseline: Optional[float] = None
-    ratio: Optional[float] = None
-    limit: Optional[float] = None
+    baseline: float | None = None
+    ratio: float | None = None
+    limit: float | None = None
 
     @property
     def exceeded(self) -> bool:
@@ -147,14 +147,14 @@ class Entry:
         return self.limit is not None and bounded > self.limit
 
 
-def entries(cases: Iterable[Case]) -> Dict[str, Entry]:
+def entries(cases: Iterable[Case]) -> dict[str, Entry]:
     """Return each case as ``<name>`` (the median) and, after more than one run, ``<name>, worst``.
 
     The worst has no baseline: a ratio of two worst runs is a ratio of noise.
     ConfigError for a case without runs, a name used twice, a figure that is no number, or a baseline
     whose median is not above 0.
     """
-    found: Dict[str, Entry] = {}
+    found: dict[str, Entry] = {}
     for case in cases:
         if not case.runs or case.name in found:
             raise ConfigError(f"bench {case.name}: needs at least one run and a unique name")
@@ -194,11 +194,11 @@ def write_bench(path: Path, cases: Sequence[Case], out: TextIO, host: Host) -> i
     return int(any(entry.exceeded for entry in found.values()))
 
 
-def _cells(entry: Entry) -> Tuple[str, ...]:
+def _cells(entry: Entry) -> tuple[str, ...]:
     figures = [_figure(each) for each in (entry.value, entry.baseline, entry.ratio, entry.limit)]
     verdict = "-" if entry.limit is None else "EXCEEDED" if entry.exceeded else "within"
     return (figures[0], entry.unit, *figures[1:], verdict)
 
 
-def _figure(value: Optional[float]) -> str:
+def _figure(value: float | None) -> str:
     return "-" if value is None else f"{value:.4g}"

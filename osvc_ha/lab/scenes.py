@@ -6,7 +6,6 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Generic, Optional, Tuple, TypeVar
 
 from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
@@ -24,7 +23,6 @@ from .redis_lab import DOWN_AFTER, Lab
 from .report import SceneResult
 from .shells import via
 
-LabT = TypeVar("LabT", bound=Lab)
 RATE = 100.0
 READ_RATE = 25.0
 # How long a scene waits for what has to happen. A busy machine needs many seconds just to start twelve clients.
@@ -51,7 +49,7 @@ class Limits:
 
 
 @dataclass(frozen=True)
-class Scene(Generic[LabT]):
+class Scene[LabT: Lab]:
     """A scene: its name, its action, its usual figures, and the way it has to go."""
 
     name: str
@@ -69,7 +67,7 @@ def play(lab: Lab, scene: Scene[Lab], number: int) -> SceneResult:
     return judge(scene.name, scene.limits, writers, summarise([ledger for ledger in ledgers if not ledger.writes]), found)
 
 
-def perform(lab: LabT, scene: Scene[LabT], clients: Sequence[Client]) -> Tuple[list[Ledger], Findings]:
+def perform[LabT: Lab](lab: LabT, scene: Scene[LabT], clients: Sequence[Client]) -> tuple[list[Ledger], Findings]:
     """Run a scene of a replicated service. Returns the clients' ledgers, and what the logs and the servers' roles show."""
     logs = Logs(lab.run.directory, scene.way)
     ledgers = run_under(clients, lambda: scene.act(lab))
@@ -107,7 +105,7 @@ def _clients(lab: Lab, number: int) -> Iterator[Client]:
             yield start_client(lab.run, f"{name}-reader", address, lab.read_port, writes=False, persistent=persistent, rate=READ_RATE)
 
 
-def judge(name: str, limits: Limits, writers: Summary, readers: Optional[Summary] = None, found: Optional[Findings] = None) -> SceneResult:
+def judge(name: str, limits: Limits, writers: Summary, readers: Summary | None = None, found: Findings | None = None) -> SceneResult:
     """A scene fails for a lost write, and for the faults that were found. Figures above the limits are remarks."""
     found = found or Findings()
     faults = list(found.faults)
@@ -238,7 +236,7 @@ TIME_OUT = Way((TIMED_OUT, PROMOTED))
 TAKEOVER = Way((follower("the follower asked a Sentinel", "redis", "ask the Sentinel"), REQUESTED, PROMOTED), slow=(TIMED_OUT,))
 UNNOTICED = Limits(unnoticed=True)
 
-SCENES: Tuple[Scene[Lab], ...] = (
+SCENES: tuple[Scene[Lab], ...] = (
     Scene("calm: nothing happens", calm, UNNOTICED, NO_FAILOVER),
     Scene("OpenSVC stops and starts a replica's instance", stop_replica, Limits(failed_reads=2, unnoticed=True), NO_FAILOVER),
     Scene("OpenSVC moves the master (planned)", move_master, Limits(outage=0.6, failed=1, failed_reads=4), HANDOVER),

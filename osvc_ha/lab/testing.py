@@ -16,7 +16,7 @@ import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Optional, Tuple, Union
+from typing import Any
 
 from osvc_ha.host import RUN_SECONDS, SOCKET_SECONDS, Completed, Host
 from osvc_ha.machine.child import PIPES, Redirection
@@ -37,10 +37,10 @@ class FakeHost(Host):
 
     def __init__(
         self,
-        files: Optional[Mapping[str, str]] = None,
-        programs: Optional[Mapping[str, Union[Program, Completed]]] = None,
-        sockets: Optional[Mapping[str, Server]] = None,
-        ports: Sequence[Tuple[str, int]] = (),
+        files: Mapping[str, str] | None = None,
+        programs: Mapping[str, Program | Completed] | None = None,
+        sockets: Mapping[str, Server] | None = None,
+        ports: Sequence[tuple[str, int]] = (),
     ) -> None:
         self.files = dict(files or {})
         self.programs = dict(programs or {})
@@ -48,9 +48,9 @@ class FakeHost(Host):
         self.ports = set(ports)
         self.broken: set[str] = set()
         self.modes: dict[str, int] = {}
-        self.ran: list[Tuple[str, ...]] = []
-        self.sent: list[Tuple[str, str]] = []
-        self.killed: list[Tuple[int, int]] = []
+        self.ran: list[tuple[str, ...]] = []
+        self.sent: list[tuple[str, str]] = []
+        self.killed: list[tuple[int, int]] = []
         self.pids: set[int] = set()
         self.locked: set[str] = set()
         self.clock = 1_000_000.0
@@ -62,7 +62,7 @@ class FakeHost(Host):
         argv: Sequence[str],
         seconds: float = RUN_SECONDS,
         text: str = "",
-        env: Optional[Mapping[str, str]] = None,
+        env: Mapping[str, str] | None = None,
         files: Redirection = PIPES,
     ) -> Completed:
         """Return what ``programs`` says; ApplyError for a program that is not there."""
@@ -72,29 +72,27 @@ class FakeHost(Host):
             raise ApplyError(f"{argv[0]}: not found; install it or name its path by keyword")
         return program if isinstance(program, Completed) else program(argv, text)
 
-    def launch(
-        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
-    ) -> int:
+    def launch(self, argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None, user: str = "", umask: int | None = None) -> int:
         """Run it, and let its pid live until it is killed."""
         self.run(argv)
         self._next_pid += 1
         self.pids.add(self._next_pid)
         return self._next_pid
 
-    def read(self, path: Path, lossy: bool = False) -> Optional[str]:
+    def read(self, path: Path, lossy: bool = False) -> str | None:
         """Return the text, None when there is none."""
         if str(path) in self.broken:
             raise ObserveError(f"{path}: cannot be read: it is broken")
         return self.files.get(str(path))
 
-    def replace(self, path: Path, text: str, mode: int = 0o640, folder: int = 0o755, through: Optional[Path] = None) -> None:
+    def replace(self, path: Path, text: str, mode: int = 0o640, folder: int = 0o755, through: Path | None = None) -> None:
         """Write it."""
         if str(path) in self.broken:
             raise ApplyError(f"{path}: cannot be written: it is broken; the old file is untouched")
         self.files[str(path)] = text
         self.modes[str(path)] = mode
 
-    def names(self, path: Path) -> Tuple[str, ...]:
+    def names(self, path: Path) -> tuple[str, ...]:
         """Return the first parts of the paths below."""
         below = (Path(file).parts for file in self.files if Path(file).is_relative_to(path))
         return tuple(sorted({parts[len(path.parts)] for parts in below if len(parts) > len(path.parts)}))
@@ -138,8 +136,8 @@ class FakeHost(Host):
         return answer
 
     def request(
-        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Optional[Mapping[str, str]] = None
-    ) -> Tuple[int, str]:
+        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Mapping[str, str] | None = None
+    ) -> tuple[int, str]:
         """Return what ``sockets`` says to ``GET /route``, always with HTTP 200; ObserveError when nobody listens, or answers nothing."""
         return 200, self.exchange(path, f"{method} {route}", seconds)
 
@@ -161,7 +159,7 @@ class FakeHost(Host):
         """Return the limit that the test has set."""
         return self.files_at_most
 
-    def listening(self) -> frozenset[Tuple[str, int]]:
+    def listening(self) -> frozenset[tuple[str, int]]:
         """Return ``ports``."""
         return frozenset(self.ports)
 
@@ -213,7 +211,7 @@ class Case:
         return self.name
 
 
-def load_cases(folder: Path) -> Tuple[Case, ...]:
+def load_cases(folder: Path) -> tuple[Case, ...]:
     """Return every case of ``folder/*.json``, in the order of files: an object is one case, a list several, each with its ``name``.
 
     For ``pytest.mark.parametrize("case", load_cases(...), ids=str)``. ValueError naming the file for one that is no JSON,

@@ -6,12 +6,11 @@ A client stops when its standard input ends. That also happens when its parent i
 from __future__ import annotations
 
 import select
-import socket
 import sys
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Optional, Protocol, Tuple, Type
+from typing import Protocol
 
 from osvc_ha.admin.drill.ledger import Op, Outcome
 from osvc_ha.plugins.drills import DrillClient
@@ -26,11 +25,11 @@ class Worker:
     """
 
     connect: Callable[[], DrillClient]
-    errors: Tuple[Type[Exception], ...]
-    judge: Callable[[Exception, bool], Tuple[Outcome, bool]]
+    errors: tuple[type[Exception], ...]
+    judge: Callable[[Exception, bool], tuple[Outcome, bool]]
     persistent: bool = True
     recovers: bool = False
-    _store: Optional[DrillClient] = None
+    _store: DrillClient | None = None
 
     def operate(self, number: int) -> Op:
         """Do one operation. Its time includes connecting."""
@@ -52,8 +51,7 @@ class Worker:
 
 def outcome_of(error: Exception) -> Outcome:
     """Return what an error of a connection means for its operation."""
-    # Python 3.9: socket.timeout is not yet a TimeoutError.
-    if isinstance(error, (TimeoutError, socket.timeout)):
+    if isinstance(error, TimeoutError):
         return Outcome.TIMEOUT
     if isinstance(error, ConnectionRefusedError):
         return Outcome.REFUSED

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import pwd
 from pathlib import Path
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError
@@ -23,7 +23,7 @@ def account(user: str) -> pwd.struct_passwd:
         raise ApplyError(f"there is no account {user}; create it, with the same uid on every node") from None
 
 
-def as_user(user: str) -> Dict[str, Any]:
+def as_user(user: str) -> dict[str, Any]:
     """Return what subprocess.Popen takes to run a program as that account; nothing when we are it already."""
     found = account(user)
     if found.pw_uid == os.geteuid():
@@ -31,7 +31,7 @@ def as_user(user: str) -> Dict[str, Any]:
     return {"user": found.pw_uid, "group": found.pw_gid, "extra_groups": os.getgrouplist(user, found.pw_gid)}
 
 
-def run_as(user: str) -> Tuple[str, ...]:
+def run_as(user: str) -> tuple[str, ...]:
     """Return what goes in front of a command. Its directory is one that the account may enter, or PostgreSQL would not find itself."""
     moved = ("/usr/bin/env", "-C", "/")
     if os.geteuid() != 0 or not user:
@@ -40,12 +40,12 @@ def run_as(user: str) -> Tuple[str, ...]:
     return (*moved, "setpriv", f"--reuid={user}", f"--regid={account(user).pw_gid}", groups, "--")
 
 
-def plain_environment(user: str) -> Dict[str, str]:
+def plain_environment(user: str) -> dict[str, str]:
     """Return the environment for a server that takes settings from variables: none of the agent's or of an operator's shell."""
     return {"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": "/", "USER": user}
 
 
-def english_environment(user: str) -> Dict[str, str]:
+def english_environment(user: str) -> dict[str, str]:
     """Return the environment for a server whose messages are read. LANGUAGE also overrules PostgreSQL's own lc_messages."""
     return {**plain_environment(user), "LANGUAGE": "C"}
 

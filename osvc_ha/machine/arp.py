@@ -8,7 +8,6 @@ import struct
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Set
 
 from osvc_ha.planner.errors import ApplyError
 
@@ -39,7 +38,7 @@ def call_addresses(bridge: str, addresses: Iterable[str]) -> None:
             wire.send(_make_request(wire.getsockname()[4], EVERYBODY, NO_ADDRESS, address))
 
 
-def find_unanswered(bridge: str, addresses: Collection[str], seconds: float) -> Set[str]:
+def find_unanswered(bridge: str, addresses: Collection[str], seconds: float) -> set[str]:
     """Return the addresses that answer none of a few requests within this time."""
     missing = set(addresses)
     with _opening(bridge) as wire:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.cluster.backup_verdict import BACKUP, TASK_FORMAT, VERIFICATION, Task, Verdict, read_max_age
 from osvc_ha.cluster.types import Cluster, full_path
@@ -74,7 +74,7 @@ def forget(system: AnySystem, config: Any, host: Host) -> None:
             host.remove(_locate_record(config, word))
 
 
-def judge_backups(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host: Host) -> Optional[Verdict]:
+def judge_backups(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host: Host) -> Verdict | None:
     """Say how a service's backups stand.
 
     Return None for a system without backups. actual: None without a check; then a node that has never had one misses none.

@@ -13,7 +13,8 @@ import socket
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import List, Optional, Tuple
+lazy import ssl
+lazy from datetime import UTC, datetime
 
 from osvc_ha.host import Host
 from osvc_ha.machine.tls import readable
@@ -33,7 +34,7 @@ MOST_OWN_CAS = 10
 SECONDS = 0.5
 
 
-def parse_pem(text: str, source: str, remedy: str = REPLACE) -> List[Certificate]:
+def parse_pem(text: str, source: str, remedy: str = REPLACE) -> list[Certificate]:
     """Return the certificates in a text, in their order."""
     found = []
     for body in PEM.findall(text):
@@ -49,13 +50,13 @@ def read_regular(file: str, host: Host) -> str:
     return ""
 
 
-def read_files(chain: str, ca: str, host: Host, remedy: str = REPLACE) -> List[Certificate]:
+def read_files(chain: str, ca: str, host: Host, remedy: str = REPLACE) -> list[Certificate]:
     """Return the certificates of a chain, and the CAs that it depends on. chain, ca: files, or ""."""
     own, authorities = (parse_pem(read_regular(file, host), file, remedy) for file in (chain, ca))
     return [*own, *_select_authorities(own, authorities)]
 
 
-def _select_authorities(chain: Sequence[Certificate], authorities: Sequence[Certificate]) -> List[Certificate]:
+def _select_authorities(chain: Sequence[Certificate], authorities: Sequence[Certificate]) -> list[Certificate]:
     """Return the signers of a chain, or all CAs if those are unknown. A CA that was extended counts with its latest end."""
     by_subject = {ca.subject: ca for ca in sorted(authorities, key=lambda ca: ca.ends)}
     signers = []
@@ -67,10 +68,8 @@ def _select_authorities(chain: Sequence[Certificate], authorities: Sequence[Cert
     return signers if signers or len(by_subject) > MOST_OWN_CAS else list(by_subject.values())
 
 
-def fetch_served(server: str, at: Tuple[str, int], files: Optional[Tls] = None, name: Optional[str] = None) -> List[Certificate]:
+def fetch_served(server: str, at: tuple[str, int], files: Tls | None = None, name: str | None = None) -> list[Certificate]:
     """Return the certificate that a server on this node shows, also an expired one. files: ours as a client. name: for SNI."""
-    import ssl
-
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     found = []
     client.check_hostname = False
@@ -106,14 +105,11 @@ def _find_host_name(extensions: bytes) -> bytes:
     return b""
 
 
-def _parse_time(tag: int, digits: bytes) -> Tuple[float, str]:
-    # Not at the top: most services have no certificate.
-    from datetime import datetime, timezone
-
+def _parse_time(tag: int, digits: bytes) -> tuple[float, str]:
     if tag == UTC_TIME:
         digits = (b"20" if digits < b"50" else b"19") + digits
     month, day, hour, minute, second = (int(digits[place : place + 2]) for place in range(4, 14, 2))
-    moment = datetime(int(digits[:4]), month, day, hour, minute, second, tzinfo=timezone.utc)
+    moment = datetime(int(digits[:4]), month, day, hour, minute, second, tzinfo=UTC)
     return moment.timestamp(), f"{moment:%Y-%m-%d %H:%M} UTC"
 
 
@@ -122,7 +118,7 @@ def _unwrap_der(der: bytes) -> bytes:
     return next((content for _, content in _split_der(der)), b"")
 
 
-def _split_der(der: bytes) -> Iterator[Tuple[int, bytes]]:
+def _split_der(der: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield the tag and the content of each element."""
     place = 0
     while place < len(der):

@@ -12,7 +12,11 @@ import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, FrozenSet, Optional, Tuple
+from typing import Any
+lazy import ssl
+
+lazy from cryptography import x509
+lazy from cryptography.x509.oid import SignatureAlgorithmOID
 
 from osvc_ha.host import Host
 from osvc_ha.machine.tls import NoCa, client_context, in_memory, readable
@@ -20,14 +24,7 @@ from osvc_ha.planner.errors import ObserveError, Unfit
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.values import Tls
 
-if TYPE_CHECKING:
-    import ssl
-
-    from cryptography import x509
-
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
-# OpenSSL's X509_V_FLAG_PARTIAL_CHAIN, which Python names from 3.10 on: the chain is trusted without its CA.
-PARTIAL_CHAIN = 0x80000
 ROUND_TRIPS = 3
 SECONDS = 1.0
 
@@ -37,10 +34,8 @@ def refuse_unfit(chain: str, key: str, name: str, ca: str = "") -> None:
     _names(chain, key, name, ca, False)
 
 
-def first_in(pem: str) -> Optional[x509.Certificate]:
+def first_in(pem: str) -> x509.Certificate | None:
     """Parse the first certificate of a text; None when there is none."""
-    from cryptography import x509
-
     with suppress(ValueError, x509.InvalidVersion), warnings.catch_warnings():
         # A warning about a serial number would become a line of the status.
         warnings.simplefilter("ignore")
@@ -48,18 +43,14 @@ def first_in(pem: str) -> Optional[x509.Certificate]:
     return None
 
 
-def dns_names(pem: str) -> Optional[FrozenSet[str]]:
+def dns_names(pem: str) -> frozenset[str] | None:
     """Return the host names of a certificate; None when it has no such extension, or cannot be read."""
-    from cryptography import x509
-
     names = _extension(pem, x509.SubjectAlternativeName)
     return None if names is None else frozenset(names.get_values_for_type(x509.DNSName))
 
 
 def for_clients(pem: str) -> bool:
     """May a client show this certificate? Public CAs issue them for servers only. True for a text that its loader will refuse anyway."""
-    from cryptography import x509
-
     usages = _extension(pem, x509.ExtendedKeyUsage)
     kinds = x509.oid.ExtendedKeyUsageOID
     return usages is None or kinds.CLIENT_AUTH in usages or kinds.ANY_EXTENDED_KEY_USAGE in usages
@@ -67,15 +58,11 @@ def for_clients(pem: str) -> bool:
 
 def is_signed_with_ed25519(pem: str) -> bool:
     """Has a CA with an Ed25519 key signed this certificate?"""
-    from cryptography.x509.oid import SignatureAlgorithmOID
-
     certificate = first_in(pem)
     return certificate is not None and certificate.signature_algorithm_oid == SignatureAlgorithmOID.ED25519
 
 
 def _extension(pem: str, kind: Any) -> Any:
-    from cryptography import x509
-
     with suppress(ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
         return certificate.extensions.get_extension_for_class(kind).value if (certificate := first_in(pem)) else None
     return None
@@ -92,7 +79,7 @@ def ca_trouble(keyword: str, file: str) -> str:
     return ""
 
 
-def renewed(server: str, at: Tuple[str, int], files: Tls, mutual: bool, host: Host) -> Iterator[Renewal]:
+def renewed(server: str, at: tuple[str, int], files: Tls, mutual: bool, host: Host) -> Iterator[Renewal]:
     """Yield nothing while the server shows the certificate of the files, or cannot be asked.
 
     mutual: the server shows that certificate as a client, too.
@@ -101,7 +88,7 @@ def renewed(server: str, at: Tuple[str, int], files: Tls, mutual: bool, host: Ho
     try:
         chain, secret = (host.read(Path(file)) or "" for file in (certificate, key))
         shown, before = _shown(at, files, mutual)
-    except (ObserveError, OSError):
+    except ObserveError, OSError:
         return
     if base64.b64encode(shown).decode() in "".join(chain.split()):
         return
@@ -112,7 +99,7 @@ def renewed(server: str, at: Tuple[str, int], files: Tls, mutual: bool, host: Ho
         yield Renewal(server, certificate, str(error))
 
 
-def _shown(at: Tuple[str, int], files: Tls, mutual: bool) -> Tuple[bytes, set[str]]:
+def _shown(at: tuple[str, int], files: Tls, mutual: bool) -> tuple[bytes, set[str]]:
     client = client_context(files.ca)
     client.check_hostname = False
     if mutual:
@@ -128,8 +115,6 @@ def _shown(at: Tuple[str, int], files: Tls, mutual: bool) -> Tuple[bytes, set[st
 
 def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
     """Return the names that a client sees in it, by a handshake in memory."""
-    import ssl
-
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname = bool(name)
@@ -155,7 +140,7 @@ def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
 
 
 def _load(context: ssl.SSLContext, text: str, ca: str) -> None:
-    context.verify_flags |= 0 if ca else PARTIAL_CHAIN
+    context.verify_flags |= 0 if ca else ssl.VERIFY_X509_PARTIAL_CHAIN
     # Python reads a key only from a file, and this one is on no disk.
     with in_memory(text) as pair, readable(ca) as authority:
         try:
@@ -175,8 +160,6 @@ def _names_in(reported: Any) -> set[str]:
 
 def _refuse_disorder(chain: str, key: str) -> None:
     """Raise Unfit when the key belongs to another certificate of the chain than its first."""
-    import ssl
-
     for place, certificate in enumerate(CERTIFICATE.findall(chain), 1):
         try:
             _load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), f"{certificate}\n{chain}\n{key}\n", "")

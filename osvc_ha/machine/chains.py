@@ -12,13 +12,13 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import List, Tuple
+lazy import shutil
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 
 # Mapping of (IP version, hook) to the rules there, spelled as iptables lists them.
-Rules = Mapping[Tuple[int, str], Sequence[str]]
+Rules = Mapping[tuple[int, str], Sequence[str]]
 LOCK = Path("/run/osvc_ha/chains.lock")
 HAS_IPV6 = Path("/proc/net/if_inet6")
 PROGRAMS = {4: "iptables-legacy", 6: "ip6tables-legacy"}
@@ -41,7 +41,7 @@ def write_chains(wanted: Mapping[str, Rules], host: Host) -> None:
                 _run([f"{PROGRAMS[version]}-restore", "--wait", "--noflush"], host, text)
 
 
-def find_outdated(wanted: Mapping[str, Rules], host: Host) -> List[str]:
+def find_outdated(wanted: Mapping[str, Rules], host: Host) -> list[str]:
     """Return the names that have other rules in the kernel. ApplyError when iptables is missing or refuses."""
     tables = {version: _list_table(version, host) for version in list_versions()}
     return [name for name, rules in wanted.items() if any(any(_plan_changes(name, rules, *table)) for table in tables.items())]
@@ -72,7 +72,7 @@ def _spell_jump(hook: str, chain: str) -> str:
     return f"{hook} -m conntrack ! --ctstate RELATED,ESTABLISHED -j {chain}"
 
 
-def _list_chain(chain: str, table: Sequence[str]) -> List[str]:
+def _list_chain(chain: str, table: Sequence[str]) -> list[str]:
     start = f"-A {chain} "
     return [line.removeprefix(start) for line in table if line.startswith(start)]
 
@@ -93,10 +93,7 @@ def _plan_changes(name: str, wanted: Rules, version: int, table: Sequence[str]) 
             yield f"-X {chain}"
 
 
-def _list_table(version: int, host: Host) -> List[str]:
-    # Not at the top, because most status checks need no shutil.
-    import shutil
-
+def _list_table(version: int, host: Host) -> list[str]:
     if not shutil.which(PROGRAMS[version]):
         raise ApplyError(f"closing a port needs {PROGRAMS[version]}, which this node lacks; run `apt-get install iptables`")
     return _run([PROGRAMS[version], "--wait", "-t", "mangle", "-S"], host).splitlines()

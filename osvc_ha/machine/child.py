@@ -10,7 +10,7 @@ import subprocess
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import BinaryIO, Dict, List, NamedTuple, Optional
+from typing import BinaryIO, NamedTuple
 
 from osvc_ha.machine.accounts import as_user
 from osvc_ha.planner.errors import ApplyError
@@ -21,27 +21,27 @@ REMEMBERED = 64
 """Of the servers that have ended."""
 REAP_SECONDS = 1.0
 # The servers that this process has started, by pid. Python would reap one that nobody holds, and its exit code would be lost.
-_SERVERS: Dict[int, subprocess.Popen[bytes]] = {}
+_SERVERS: dict[int, subprocess.Popen[bytes]] = {}
 
 
 class Redirection(NamedTuple):
     """Holds the open files that a program gets in place of pipes. source: its standard input. sink: its standard output."""
 
-    source: Optional[BinaryIO] = None
-    sink: Optional[BinaryIO] = None
+    source: BinaryIO | None = None
+    sink: BinaryIO | None = None
 
 
 PIPES = Redirection()
 
 
 @contextlib.contextmanager
-def command(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection = PIPES) -> Iterator[subprocess.Popen[str]]:
+def command(argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection = PIPES) -> Iterator[subprocess.Popen[str]]:
     """Yield a program in a session of its own, with pipes to all its streams. ApplyError when it cannot be started.
 
     Unless the body succeeds, its whole session is killed: its children hold our pipes and its locks. A process that sleeps in the kernel (a
     dead disk, a dead NFS server) cannot be killed; it is left behind after a second, because waiting for it would hang us too.
     """
-    child: Optional[subprocess.Popen[str]] = None
+    child: subprocess.Popen[str] | None = None
     try:
         with _interrupted_later():
             child = _started(argv, env, files)
@@ -60,7 +60,7 @@ def command(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redire
                     pipe.close()
 
 
-def _started(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> subprocess.Popen[str]:
+def _started(argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection) -> subprocess.Popen[str]:
     _reap()
     pipe = subprocess.PIPE
     try:
@@ -83,7 +83,7 @@ def _started(argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redir
 @contextlib.contextmanager
 def _interrupted_later() -> Iterator[None]:
     """Ctrl-C, or the alarm of a deadline, while a program is being started would leave a process that we do not know yet."""
-    came: List[int] = []
+    came: list[int] = []
     # Only the main thread is interrupted, and only it may set handlers.
     numbers = (signal.SIGINT, signal.SIGALRM) if threading.current_thread() is threading.main_thread() else ()
     handlers = {number: handler for number in numbers if callable(handler := signal.getsignal(number))}
@@ -98,7 +98,7 @@ def _interrupted_later() -> Iterator[None]:
             signal.raise_signal(late)
 
 
-def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], user: str, umask: Optional[int]) -> int:
+def launched(argv: Sequence[str], log: Path, env: Mapping[str, str] | None, user: str, umask: int | None) -> int:
     """Start a program in a session of its own, its output in a log, and leave it. Returns its pid. ApplyError when it cannot be started."""
     account = as_user(user) if user else {}
     try:
@@ -123,7 +123,7 @@ def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], u
     return child.pid
 
 
-def exit_code(pid: int) -> Optional[int]:
+def exit_code(pid: int) -> int | None:
     """Return the exit code of a server that has just ended, negative for a signal.
 
     None when another process has started it, or when it still runs.

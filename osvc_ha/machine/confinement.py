@@ -6,8 +6,6 @@ opens none of its devices, and runs none of its files. That needs only bash and 
 
 from __future__ import annotations
 
-from typing import Tuple
-
 # Where a program sees the folder that it reads, and the one that it writes. Outside of its namespace both are empty.
 SOURCE = "/run/osvc_ha-views/source"
 TARGET = "/run/osvc_ha-views/target"
@@ -29,7 +27,7 @@ exec "$@"
 """.strip().replace("\n", "; ")
 
 
-def confine_folder(view: str, root: object, inside: str = "") -> Tuple[str, ...]:
+def confine_folder(view: str, root: object, inside: str = "") -> tuple[str, ...]:
     """Return the words before a program that sees a folder at SOURCE or TARGET.
 
     root: a trusted path. inside: the folder's name below it, to which no link may lead.

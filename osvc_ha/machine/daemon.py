@@ -5,7 +5,6 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.child import exit_code
@@ -43,7 +42,7 @@ class Start:
         self._watched = False
 
     def launch(
-        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
+        self, argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None, user: str = "", umask: int | None = None
     ) -> None:
         """Start the process, as ``Host.launch`` does."""
         self.pid = self._host.launch(argv, log, env, user, umask)
@@ -101,7 +100,7 @@ def after(seconds: float, host: Host) -> Callable[[], bool]:
     return lambda: host.monotonic() >= deadline
 
 
-def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tuple[int, float]) -> None:
+def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: tuple[int, float]) -> None:
     """End processes: each gentle signal has its seconds, then comes SIGKILL. ApplyError when they outlive that too.
 
     living: those that are left. Whether they are ours is the caller's to know.
@@ -128,7 +127,7 @@ def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tup
     raise ApplyError(f"{name}: process {_listed(left())} survives SIGKILL: it waits for a device; /proc/<pid>/stack shows for which")
 
 
-def end_process(name: str, pid: int, host: Host, *gentle: Tuple[int, float]) -> None:
+def end_process(name: str, pid: int, host: Host, *gentle: tuple[int, float]) -> None:
     """End one process, as ``end`` does."""
     end(name, lambda: [pid] if host.alive(pid) else [], host, *gentle)
 

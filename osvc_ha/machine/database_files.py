@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import List, Optional, Tuple
 
 from osvc_ha.cluster.databases import SQLITE, SQLITE_WAL, Database, recognise_database
 from osvc_ha.machine.untrusted import open_entry, read_start, read_type
@@ -23,7 +22,7 @@ WAL_VERSIONS = b"\2\2"
 SQLITE_NAME = re.compile(r"\.(db3?|sqlite3?)\Z")
 
 
-def walk_folder(folder: str) -> Iterator[Tuple[str, List[os.DirEntry[str]]]]:
+def walk_folder(folder: str) -> Iterator[tuple[str, list[os.DirEntry[str]]]]:
     """Yield each directory with its entries. The upper ones come first, so that a tree of uploads hides no database beside it."""
     waiting = deque([folder])
     left = MOST_DIRECTORIES
@@ -37,7 +36,7 @@ def walk_folder(folder: str) -> Iterator[Tuple[str, List[os.DirEntry[str]]]]:
             yield directory, entries
 
 
-def find_database(path: str) -> Optional[Database]:
+def find_database(path: str) -> Database | None:
     """Return the database that a file is, or that a folder has. A server comes before an embedded one. path: absolute, without links."""
     if read_type(ROOT, path) == stat.S_IFREG:
         return _find_sqlite(path)
@@ -50,7 +49,7 @@ def find_database(path: str) -> Optional[Database]:
     return embedded
 
 
-def _find_sqlite(path: str) -> Optional[Database]:
+def _find_sqlite(path: str) -> Database | None:
     """People make an empty file for the mount before the first start."""
     header = read_start(ROOT, path, 20)
     if header.startswith(SQLITE_HEADER) or (not header and SQLITE_NAME.search(path)):

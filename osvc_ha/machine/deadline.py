@@ -7,7 +7,6 @@ import os
 import signal
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Optional
 
 from osvc_ha.host import RUN_SECONDS, Completed, Host
 from osvc_ha.machine.child import PIPES, Redirection
@@ -41,7 +40,7 @@ class TimedHost(Host):
         argv: Sequence[str],
         seconds: float = RUN_SECONDS,
         text: str = "",
-        env: Optional[Mapping[str, str]] = None,
+        env: Mapping[str, str] | None = None,
         files: Redirection = PIPES,
     ) -> Completed:
         """Run a program as any Host, within the time that is left."""

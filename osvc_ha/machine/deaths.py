@@ -14,7 +14,6 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Collection
-from typing import Dict, Optional, Set, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import age_of, has_ended, identity, started
@@ -72,11 +71,11 @@ class Handle:
         self.closed = True
 
 
-def open_pidfd(pid: int) -> Optional[int]:
+def open_pidfd(pid: int) -> int | None:
     """Return None when the process has ended, and where there is no pidfd."""
     try:
         return os.pidfd_open(pid)
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         return None
 
 
@@ -84,7 +83,7 @@ POLL = 0.2
 # Seconds by which the age of a process may be wrong: /proc counts in hundredths.
 TICK = 0.02
 # Who asked for the watch, and the pid.
-Named = Tuple[str, int]
+Named = tuple[str, int]
 
 
 class Deaths:
@@ -98,9 +97,9 @@ class Deaths:
         self._host = host
         self._lock = threading.Lock()
         # The pidfd, or None, and the identity of each process.
-        self._watched: Dict[Named, Tuple[Optional[int], str]] = {}
+        self._watched: dict[Named, tuple[int | None, str]] = {}
         # Reported already. A check that began before the death still names them.
-        self._ended: Set[Named] = set()
+        self._ended: set[Named] = set()
         self._woken, self._waker = os.pipe()
         self._thread = Thread(target=self._run, name="deaths", daemon=True)
 
@@ -161,10 +160,10 @@ class Deaths:
             if handle is not None:
                 os.close(handle)
 
-    def _is_over(self, pid: int, handle: Optional[int], was: str, ready: Set[int]) -> bool:
+    def _is_over(self, pid: int, handle: int | None, was: str, ready: set[int]) -> bool:
         return handle in ready if handle is not None else has_ended(pid, was, self._host)
 
-    def _report(self, ended: Set[Named]) -> None:
+    def _report(self, ended: set[Named]) -> None:
         with self._lock:
             for process in ended:
                 handle, _ = self._watched.pop(process)

@@ -12,19 +12,17 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from subprocess import PIPE
-from typing import TYPE_CHECKING, Generic, Optional, Type, TypeVar, cast, get_type_hints
+from typing import TYPE_CHECKING, cast, get_type_hints
 
 from osvc_ha.host import Host
 from osvc_ha.machine import output, peers
 from osvc_ha.machine.peers import Answer, Overdue, Peer, Unreached
 
 if TYPE_CHECKING:
-    from typing_extensions import Concatenate, ParamSpec
+    from typing import Concatenate, ParamSpec
 
     Arguments = ParamSpec("Arguments")
 
-ResultT = TypeVar("ResultT")
-NoteT = TypeVar("NoteT")
 
 # Of the standard error, only the end explains a failure.
 KEPT_BYTES = 4096
@@ -35,13 +33,13 @@ def send_note(value: object) -> None:
     peers.send_answer(Answer(output.list_secrets(), value, is_note=True))
 
 
-def await_word(seconds: Optional[float]) -> Optional[str]:
+def await_word(seconds: float | None) -> str | None:
     """Return the caller's next word, in the function; None when the caller is gone, or is silent for so long."""
     is_readable = select.select([peers.STANDARD_INPUT], [], [], seconds)[0]
     return peers.read_line() if is_readable else None
 
 
-class Dialogue(Generic[ResultT]):
+class Dialogue[ResultT]:
     """The caller's side. It begins the call of an answerable function. Each wait raises what ``Peer.ask`` does."""
 
     def __init__(
@@ -70,7 +68,7 @@ class Dialogue(Generic[ResultT]):
         """Send one line to the function. Call this only after a note."""
         self._write(f"{word}\n")
 
-    def hear(self, kind: Type[NoteT]) -> NoteT:
+    def hear[NoteT](self, kind: type[NoteT]) -> NoteT:
         """Return the function's next note."""
         with peers.naming_node(self._peer.node):
             answer = self._await_answer()

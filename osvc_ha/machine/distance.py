@@ -11,7 +11,6 @@ import socket
 import struct
 import time
 from collections.abc import Iterable, Mapping
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.planner.round_trips import FARTHEST, HOLD_SECONDS, steady, step_for
@@ -23,11 +22,11 @@ SAMPLES = 3
 TCP_INFO = struct.Struct("68xI")
 
 # Values are replaced and never changed, because several threads use them.
-_samples: Dict[str, Tuple[float, ...]] = {}
+_samples: dict[str, tuple[float, ...]] = {}
 # Host -> when it has last answered.
-_heard: Dict[str, float] = {}
+_heard: dict[str, float] = {}
 # Step -> when a survey first and last needed it.
-_needed: Dict[int, Tuple[float, float]] = {}
+_needed: dict[int, tuple[float, float]] = {}
 
 
 def of_connection(connection: socket.socket) -> float:
@@ -61,7 +60,7 @@ def round_trip(host: str) -> float:
     return 0.0 if host.startswith("/") or is_loopback(host) else UNKNOWN
 
 
-def measured(hosts: Mapping[str, str]) -> Dict[str, int]:
+def measured(hosts: Mapping[str, str]) -> dict[str, int]:
     """Map each node to milliseconds, of the nodes that have been measured. hosts: node -> host."""
     return {node: round(1000 * min(_samples[host])) for node, host in hosts.items() if host in _samples}
 

@@ -7,7 +7,7 @@ import contextlib
 import os
 import re
 from collections.abc import Iterable
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.http_api import Api, Login
@@ -23,20 +23,20 @@ STATUS = "maintenance/status"
 NEEDS_TOKEN = re.compile("user name is empty|invalid auth token|revision of auth store is old")
 REFUSED = re.compile("authentication failed|authentication is not enabled|permission denied|user name is empty")
 # A login is a write on all members, so a process that stays keeps its tokens.
-_TOKENS: Dict[Tuple[str, Optional[Login]], str] = {}
+_TOKENS: dict[tuple[str, Login | None], str] = {}
 
 
 class Refused(ObserveError):
     """etcd has answered, and does not let this user do that."""
 
 
-def server_environment(user: str) -> Dict[str, str]:
+def server_environment(user: str) -> dict[str, str]:
     """Return the variables that etcd is started with."""
     cpu = CPUS.get(os.uname().machine)
     return {**plain_environment(user), **({"ETCD_UNSUPPORTED_ARCH": cpu} if cpu else {})}
 
 
-def call(member: Api, route: str, **body: Any) -> Dict[str, Any]:
+def call(member: Api, route: str, **body: Any) -> dict[str, Any]:
     """Return one call to one member, after a login where etcd asks for one. ObserveError with etcd's words."""
     status, answer = member.call("POST", f"/v3/{route}", body, None if route == STATUS else _make_headers(member))
     if status != 200 and member.login and NEEDS_TOKEN.search(str(answer.get("message"))):
@@ -55,7 +55,7 @@ def log_in(member: Api) -> None:
     _TOKENS[member.url, member.login] = answer["token"]
 
 
-def _make_headers(member: Api) -> Dict[str, str]:
+def _make_headers(member: Api) -> dict[str, str]:
     token = _TOKENS.get((member.url, member.login))
     # Without Accept, the gateway logs in by the member's own certificate, and etcd would not ask for a token.
     return {**WITH_LEADER, "Accept": "application/json", **({"Authorization": token} if token else {})}
@@ -77,7 +77,7 @@ class Keys:
         self.members = list(members)
         self._prefix = prefix
 
-    def read(self) -> Dict[str, str]:
+    def read(self) -> dict[str, str]:
         """Return all of them, without the prefix, as a majority has them."""
         found = self._call("kv/range", **self._all()).get("kvs", ())
         return {_text(pair["key"])[len(self._prefix) :]: _text(pair.get("value", "")) for pair in found}
@@ -87,7 +87,7 @@ class Keys:
         lease = self._call("lease/grant", TTL=seconds)["ID"] if seconds else 0
         self._call("kv/put", key=self._key(key), value=_coded(value), lease=lease)
 
-    def change(self, key: str, old: Optional[str], new: Optional[str], *touched: str, revokes: bool = False) -> None:
+    def change(self, key: str, old: str | None, new: str | None, *touched: str, revokes: bool = False) -> None:
         """Change one, unless somebody else has meanwhile. None: it does not exist.
 
         touched: keys that get a new revision with it. revokes: the lease of a deleted key ends too.
@@ -145,11 +145,11 @@ class Keys:
     def _key(self, key: str) -> str:
         return _coded(self._prefix + key)
 
-    def _all(self, below: str = "") -> Dict[str, str]:
+    def _all(self, below: str = "") -> dict[str, str]:
         first = self._prefix + below
         return {"key": _coded(first), "range_end": _coded(first[:-1] + chr(ord(first[-1]) + 1))}
 
-    def _call(self, route: str, **body: Any) -> Dict[str, Any]:
+    def _call(self, route: str, **body: Any) -> dict[str, Any]:
         troubles = []
         for _ in range(len(self.members)):
             try:
@@ -160,7 +160,7 @@ class Keys:
         raise ObserveError("; ".join(troubles) or "no member of etcd is on a living node")
 
 
-def _value(answer: Dict[str, Any]) -> str:
+def _value(answer: dict[str, Any]) -> str:
     return "".join(_text(pair.get("value", "")) for pair in answer.get("kvs", ()))
 
 

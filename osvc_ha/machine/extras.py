@@ -9,6 +9,7 @@ import shlex
 import sys
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
+lazy import importlib.metadata
 
 from osvc_ha.planner.registry import SYSTEMS, load_system
 
@@ -50,9 +51,6 @@ def _requirement(extras: str) -> str:
 
 def _origin() -> dict[str, object]:
     """Return what pip noted; of a checkout that was never installed, the same as if it had been, in place."""
-    # Not at the top: every check of a resource imports this module, and importlib.metadata brings 30 others.
-    import importlib.metadata
-
     for found in importlib.metadata.distributions(name=DISTRIBUTION):
         with contextlib.suppress(ValueError):
             noted = json.loads(found.read_text("direct_url.json") or "{}")

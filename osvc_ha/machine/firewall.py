@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.cluster.node_ports import NODES_ONLY, OF_SYSTEM, OPEN, Restriction
 from osvc_ha.cluster.types import short_name
@@ -103,12 +103,12 @@ def has_record(path: str, host: Host) -> bool:
     return _read_record(_file_of(path), host) is not None
 
 
-def list_records(host: Host) -> List[Record]:
+def list_records(host: Host) -> list[Record]:
     """Return what has been closed since the boot."""
     return _read_records(RECORDS, host)
 
 
-def find_unenforced(restrictions: Sequence[Restriction], host: Host) -> List[str]:
+def find_unenforced(restrictions: Sequence[Restriction], host: Host) -> list[str]:
     """Return the services whose rules in the kernel differ from their restriction. ApplyError when iptables is missing or refuses."""
     resolved = _resolve_sources(restrictions, host)
     records = (_make_record(restriction, resolved, "", host) for restriction in restrictions)
@@ -124,11 +124,11 @@ def _bridge_file_of(path: str) -> Path:
     return RECORDS / f"{short_name(path)}.bridge"
 
 
-def _read_records(folder: Path, host: Host) -> List[Record]:
+def _read_records(folder: Path, host: Host) -> list[Record]:
     return [record for name in host.names(folder) if name.endswith(".json") and (record := _read_record(folder / name, host))]
 
 
-def _read_record(file: Path, host: Host) -> Optional[Record]:
+def _read_record(file: Path, host: Host) -> Record | None:
     with suppress(DamagedRecord):
         return RECORD_FORMAT.load(host.read(file) or "", file)
     return None
@@ -174,12 +174,12 @@ def _make_record(restriction: Restriction, resolved: Mapping[str, Sequence[str]]
     )
 
 
-def _resolve_sources(restrictions: Sequence[Restriction], host: Host) -> Dict[str, List[str]]:
+def _resolve_sources(restrictions: Sequence[Restriction], host: Host) -> dict[str, list[str]]:
     sources = {source for restriction in restrictions for source in restriction.sources}
     return {source: _resolve_source(source, host) for source in sources}
 
 
-def _resolve_source(source: str, host: Host) -> List[str]:
+def _resolve_source(source: str, host: Host) -> list[str]:
     with suppress(ConfigError):
         return [values.network(source.partition("%")[0])]
     with suppress(ApplyError):
@@ -197,11 +197,11 @@ def _render_rules(record: Record, version: int, hook: str) -> Iterator[str]:
     if not record.ports or (hook == "FORWARD" and not (record.bridge or record.nodes)):
         return
 
-    def list_networks(sources: Iterable[str]) -> List[str]:
+    def list_networks(sources: Iterable[str]) -> list[str]:
         named = sorted({network for source in sources for network in record.networks[source]})
         return [str(network) for network in map(ip_network, named) if network.version == version]
 
-    def drop_forwarded(ports: Sequence[int]) -> List[str]:
+    def drop_forwarded(ports: Sequence[int]) -> list[str]:
         # The engine gives a container's packets the address of its node, so only this node can tell them from its own.
         return [f"-d {node} -p tcp -m tcp --dport {port} -j DROP" for node in list_networks(record.nodes) for port in ports]
 

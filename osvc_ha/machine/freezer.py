@@ -10,7 +10,6 @@ import time
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import List
 
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import text_of
@@ -48,7 +47,7 @@ def taking_turn(alone: bool) -> Iterator[None]:
         yield
 
 
-def choose_freezers(cgroups: Collection[Path]) -> List[Path]:
+def choose_freezers(cgroups: Collection[Path]) -> list[Path]:
     """runc fails a health check while the container's own cgroup is frozen. So its parent is taken, if that has nothing else."""
     chosen = set()
     for cgroup in cgroups:
@@ -70,7 +69,7 @@ def set_frozen(freezers: Collection[Path], frozen: bool) -> None:
             file.write(str(int(frozen)))
 
 
-def list_pids(freezer: Path) -> List[int]:
+def list_pids(freezer: Path) -> list[int]:
     """Return the processes in a freezer's cgroup; none if that has gone."""
     try:
         return [int(pid) for pid in freezer.with_name("cgroup.procs").read_text().split()]

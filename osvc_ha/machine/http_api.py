@@ -8,7 +8,7 @@ import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import IO, Any, Dict, NamedTuple, Optional, Tuple
+from typing import IO, Any, NamedTuple
 from urllib.parse import urlsplit
 
 from osvc_ha.host import Host
@@ -40,9 +40,9 @@ class Api(NamedTuple):
     url: str
     tls: Tls = Tls()
     seconds: float = SECONDS
-    login: Optional[Login] = None
+    login: Login | None = None
 
-    def call(self, method: str, route: str, body: object = None, headers: Optional[Mapping[str, str]] = None) -> Tuple[int, Dict[str, Any]]:
+    def call(self, method: str, route: str, body: object = None, headers: Mapping[str, str] | None = None) -> tuple[int, dict[str, Any]]:
         """Return the status and the object in the answer. ObserveError when there is none."""
         with self.stream(method, route, body, headers) as (status, answer):
             text = answer.read(LARGEST)
@@ -53,7 +53,7 @@ class Api(NamedTuple):
         raise ObserveError(f"{self.url}{route}: answers {status} {text[:80].decode(errors='replace')!r}")
 
     @contextlib.contextmanager
-    def stream(self, method: str, route: str, body: object, headers: Optional[Mapping[str, str]] = None) -> Iterator[Tuple[int, IO[bytes]]]:
+    def stream(self, method: str, route: str, body: object, headers: Mapping[str, str] | None = None) -> Iterator[tuple[int, IO[bytes]]]:
         """Yield the status, and the answer as it arrives."""
         # Not at the top: it is slow to import, and a stopped server is not asked.
         from osvc_ha.machine import http_client
@@ -84,7 +84,7 @@ class Api(NamedTuple):
 GET_SECONDS = 1.0
 
 
-def get_json(address: str, route: str, host: Host, headers: Optional[Mapping[str, str]] = None) -> Any:
+def get_json(address: str, route: str, host: Host, headers: Mapping[str, str] | None = None) -> Any:
     """Ask host:port by plain HTTP. None without an answer, or when its status is not 200."""
     seconds = distance.allow(GET_SECONDS, 3, address.rpartition(":")[0])
     with suppress(ObserveError, ValueError, RecursionError):

@@ -8,7 +8,7 @@ import socket
 import time
 from collections.abc import Iterator, Mapping
 from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPResponse, IncompleteRead, RemoteDisconnected
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.machine.connect import LARGEST_ANSWER, connect
@@ -19,8 +19,8 @@ ERRORS = (OSError, HTTPException)
 
 
 def ask(
-    path: str, method: str, route: str, seconds: float, document: Optional[bytes] = None, headers: Optional[Mapping[str, str]] = None
-) -> Tuple[int, str]:
+    path: str, method: str, route: str, seconds: float, document: bytes | None = None, headers: Mapping[str, str] | None = None
+) -> tuple[int, str]:
     """Return the status and the body of an answer. ObserveError when the whole answer does not arrive within ``seconds``."""
     with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json", document, headers) as response:
         return response.status, _body(response)
@@ -79,7 +79,7 @@ class _Peer(socket.socket):
         """http.client reads everything through this method."""
         left = self.until - time.monotonic()
         if left <= 0:
-            raise socket.timeout(f"timed out after {self._seconds:g} s; {self._size} bytes of the answer had arrived")
+            raise TimeoutError(f"timed out after {self._seconds:g} s; {self._size} bytes of the answer had arrived")
         if self._size > self.most:
             raise OSError(None, f"the answer is larger than {self.most} bytes")
         self.settimeout(None if left == math.inf else left)
@@ -94,7 +94,7 @@ def _connected(path: str, seconds: float) -> Iterator[_Peer]:
         yield peer
 
 
-def send(peer: socket.socket, name: str, method: str, route: str, headers: Mapping[str, str], body: Optional[bytes] = None) -> HTTPResponse:
+def send(peer: socket.socket, name: str, method: str, route: str, headers: Mapping[str, str], body: bytes | None = None) -> HTTPResponse:
     """Send the only request of a connection, and wait for the answer's headers. name: the server's. Raises one of ERRORS."""
     connection = HTTPConnection(name)
     connection.sock = peer
@@ -103,7 +103,7 @@ def send(peer: socket.socket, name: str, method: str, route: str, headers: Mappi
 
 
 def _sent(
-    peer: _Peer, method: str, route: str, accept: str, document: Optional[bytes] = None, more: Optional[Mapping[str, str]] = None
+    peer: _Peer, method: str, route: str, accept: str, document: bytes | None = None, more: Mapping[str, str] | None = None
 ) -> HTTPResponse:
     headers = {"Accept": accept, **({"Content-Type": "application/json"} if document else {}), **(more or {})}
     return send(peer, "localhost" if peer.family == socket.AF_UNIX else peer.path, method, route, headers, document)

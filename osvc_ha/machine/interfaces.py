@@ -7,7 +7,7 @@ import os
 import socket
 import struct
 import sys
-from typing import Dict, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.machine.ports import ERROR, HEADER, LARGEST
 from osvc_ha.planner.errors import ObserveError
@@ -30,7 +30,7 @@ class Interface(NamedTuple):
     alias: str
 
 
-def read_interface(name: str) -> Optional[Interface]:
+def read_interface(name: str) -> Interface | None:
     """Return an interface of this network namespace; None if there is none. ObserveError when the kernel does not say."""
     try:
         fields = _ask_kernel(name)
@@ -42,7 +42,7 @@ def read_interface(name: str) -> Optional[Interface]:
     return Interface(master, os.fsdecode(fields.get(ALIAS, b"").rstrip(b"\0")))
 
 
-def _ask_kernel(name: str) -> Dict[int, bytes]:
+def _ask_kernel(name: str) -> dict[int, bytes]:
     value = os.fsencode(name) + b"\0"
     question = bytes(LINK_BYTES) + ATTRIBUTE.pack(ATTRIBUTE.size + len(value), NAME) + value + bytes(-len(value) % 4)
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:

@@ -8,7 +8,6 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Optional, Set
 
 from osvc_ha.host import Host
 from osvc_ha.machine.child import Redirection
@@ -21,7 +20,7 @@ class InterruptibleHost(Host):
 
     def __init__(self) -> None:
         self._interrupted = threading.Event()
-        self._children: Set[int] = set()
+        self._children: set[int] = set()
 
     def interrupt(self) -> None:
         """End all programs and waits."""
@@ -36,7 +35,7 @@ class InterruptibleHost(Host):
             raise KeyboardInterrupt
 
     @contextmanager
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> Iterator[subprocess.Popen[str]]:
+    def _command(self, argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection) -> Iterator[subprocess.Popen[str]]:
         self.sleep(0)
         with super()._command(argv, env, files) as child:
             self._children.add(child.pid)

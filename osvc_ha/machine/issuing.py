@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from ipaddress import ip_address
-from typing import Tuple
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
@@ -15,8 +14,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from osvc_ha.cluster.addresses import is_address
 
-BEGIN = datetime(2020, 1, 1, tzinfo=timezone.utc)
-END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=timezone.utc)
+BEGIN = datetime(2020, 1, 1, tzinfo=UTC)
+END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 IS_CA = x509.BasicConstraints(ca=True, path_length=None)
 SIGNS_CERTIFICATES = x509.KeyUsage(
     False, False, False, False, False, key_cert_sign=True, crl_sign=False, encipher_only=False, decipher_only=False
@@ -37,20 +36,20 @@ class Authority:
         draft = draft.add_extension(IS_CA, True).add_extension(SIGNS_CERTIFICATES, True)
         return _pem(draft.add_extension(x509.SubjectKeyIdentifier.from_public_key(public), False).sign(self._key, None))
 
-    def issue(self, name: str, hosts: Iterable[str]) -> Tuple[str, str]:
+    def issue(self, name: str, hosts: Iterable[str]) -> tuple[str, str]:
         """Return a certificate for servers and clients on these hosts, and its new key, in PEM."""
         draft, key = _draft(self._name, name, hosts)
         draft = draft.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), False)
         return _pem(draft.sign(self._key, None)), _key_pem(key)
 
 
-def self_signed(name: str, hosts: Iterable[str]) -> Tuple[str, str]:
+def self_signed(name: str, hosts: Iterable[str]) -> tuple[str, str]:
     """Return a certificate that is its own CA, and its new key, in PEM."""
     draft, key = _draft(_name(name), name, hosts)
     return _pem(draft.add_extension(IS_CA, True).sign(key, SHA256())), _key_pem(key)
 
 
-def _draft(issuer: x509.Name, name: str, hosts: Iterable[str]) -> Tuple[x509.CertificateBuilder, ec.EllipticCurvePrivateKey]:
+def _draft(issuer: x509.Name, name: str, hosts: Iterable[str]) -> tuple[x509.CertificateBuilder, ec.EllipticCurvePrivateKey]:
     key = ec.generate_private_key(ec.SECP256R1())
     draft = x509.CertificateBuilder(issuer, _name(name), key.public_key(), x509.random_serial_number())
     for extension in (

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import List, Optional
 
 from osvc_ha.machine.engine.values import ContainerDetails
 
@@ -14,7 +13,7 @@ FOLDER = "osvc-ha-logs"
 MOST_KEPT = 3
 
 
-def keep_log(container: Optional[ContainerDetails]) -> None:
+def keep_log(container: ContainerDetails | None) -> None:
     """Link the log file of a container, if there is one. Only Docker's driver json-file has one."""
     if container is None or container.log_file is None:
         return
@@ -34,6 +33,6 @@ def keep_log(container: Optional[ContainerDetails]) -> None:
                 old.unlink()
 
 
-def list_kept_logs(root: Path, name: str) -> List[Path]:
+def list_kept_logs(root: Path, name: str) -> list[Path]:
     """Return the logs of the containers that had this name, the newest last. Each has its container's id as its name. root: Docker's."""
     return sorted((root / FOLDER / name).glob("*"), key=lambda file: file.stat().st_mtime)

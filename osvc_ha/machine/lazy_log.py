@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+lazy import logging
 
 
 class LazyLog:
@@ -12,7 +13,5 @@ class LazyLog:
         self.name = name
 
     def __getattr__(self, level: str) -> Callable[..., None]:
-        import logging
-
         method: Callable[..., None] = getattr(logging.getLogger(self.name), level)
         return method

@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from itertools import takewhile
 from pathlib import Path
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
@@ -19,7 +18,7 @@ MOST_BYTES = 65536
 LONG = 16 * 1024 * 1024
 # The unit of st_blocks.
 BLOCK_BYTES = 512
-Matters = Callable[[str], Optional[str]]
+Matters = Callable[[str], str | None]
 """A line of a log -> what to quote of it. "": quote the line only where no other matters. None: never."""
 
 
@@ -31,14 +30,14 @@ class Logs:
         self.host = host
         self._matters = matters
         self._port = port
-        self._sizes: Dict[Path, int] = {file: _size_of(file) for file in files}
+        self._sizes: dict[Path, int] = {file: _size_of(file) for file in files}
         self._earlier = False
 
     def include_earlier(self) -> None:
         """For a server that runs already: where it writes nothing more, its last lines until now count."""
         self._earlier = True
 
-    def lines(self) -> List[str]:
+    def lines(self) -> list[str]:
         """Return all that was written."""
         return _lines(self._sizes) or (_lines(dict.fromkeys(self._sizes, 0)) if self._earlier else [])
 
@@ -62,7 +61,7 @@ def last_of(log: Path, matters: Matters) -> str:
     return clean(next(filter(None, map(matters, reversed(_written_since(log, 0).splitlines()))), ""))[:MOST_LETTERS]
 
 
-def last_since(log: Path, matters: Matters, over: Callable[[str], object]) -> Tuple[str, ...]:
+def last_since(log: Path, matters: Matters, over: Callable[[str], object]) -> tuple[str, ...]:
     """Return what to quote of the last lines that matter, each once.
 
     over: after such a line, earlier ones are of a trouble that has passed.
@@ -71,7 +70,7 @@ def last_since(log: Path, matters: Matters, over: Callable[[str], object]) -> Tu
     return tuple(dict.fromkeys(words[:MOST_LETTERS] for words in map(matters, recent) if words))[:MOST_LINES][::-1]
 
 
-def last_lines(log: Path) -> List[str]:
+def last_lines(log: Path) -> list[str]:
     """Return those of its last megabytes. The first may be cut."""
     return _written_since(log, 0, LONG).splitlines()
 
@@ -117,7 +116,7 @@ def free_old_lines(log: Path, limit: int, host: Host) -> None:
         raise ApplyError(f"{log}: cannot be shortened: {done.words}; give its container the option --log-opt=max-size=50m")
 
 
-def _lines(logs: Mapping[Path, int]) -> List[str]:
+def _lines(logs: Mapping[Path, int]) -> list[str]:
     return [line for log, size in logs.items() for line in _written_since(log, size).splitlines()]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+lazy import tempfile
 
 from osvc_ha.planner.errors import ObserveError
 
@@ -13,8 +14,6 @@ def open_in_memory() -> int:
     """Return the descriptor of an empty file. Some builds of Python, such as conda-forge's, lack memfd_create."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create("secret")
-    import tempfile
-
     try:
         handle, name = tempfile.mkstemp(dir=MEMORY)
     except OSError as error:

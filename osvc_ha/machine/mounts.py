@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Tuple
 
 ESCAPED = re.compile(r"\\([0-7]{3})")
 
@@ -14,7 +13,7 @@ def plain(word: str) -> str:
     return ESCAPED.sub(lambda found: chr(int(found.group(1), 8)), word)
 
 
-def mount_points(text: str) -> Iterator[Tuple[str, str]]:
+def mount_points(text: str) -> Iterator[tuple[str, str]]:
     """Yield (``major:minor``, mount point) of each row; lines that are no rows are skipped."""
     for line in text.splitlines():
         words = line.split()

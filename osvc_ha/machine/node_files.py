@@ -8,7 +8,6 @@ import shlex
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Dict, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
@@ -20,13 +19,13 @@ CHUNK = 1 << 20
 
 
 @answerable
-def read_file(host: Host, file: Path) -> Optional[str]:
+def read_file(host: Host, file: Path) -> str | None:
     """Return the text of a file of ours; None if there is none."""
     return host.read(file)
 
 
 @answerable
-def hash_file(host: Host, file: Path) -> Optional[str]:
+def hash_file(host: Host, file: Path) -> str | None:
     """Return the SHA-256 of a file; None if there is none. No link is followed."""
     digest = hashlib.sha256()
     try:
@@ -48,7 +47,7 @@ def overwrite_file(host: Host, file: Path, text: str) -> None:
 
 
 @answerable
-def measure_trees(host: Host, paths: Sequence[str], excluded: Sequence[str] = ()) -> Dict[str, int]:
+def measure_trees(host: Host, paths: Sequence[str], excluded: Sequence[str] = ()) -> dict[str, int]:
     """Return the bytes that each of these files and folders takes on the disk. One that is missing is left out."""
     if not paths:
         return {}
@@ -85,7 +84,7 @@ def has_files(host: Host, path: str) -> bool:
 
 
 @answerable
-def make_folders(host: Host, paths: Sequence[str], mode: Optional[int] = None) -> None:
+def make_folders(host: Host, paths: Sequence[str], mode: int | None = None) -> None:
     """Make a folder and its parents at each path that has nothing yet. mode: of each new folder itself, whatever the umask is."""
     for path in paths:
         if not os.path.exists(path):

@@ -10,7 +10,8 @@ import contextlib
 import sys
 from collections.abc import Callable, Collection
 from functools import lru_cache
-from typing import Any, Tuple
+from typing import Any
+lazy import logging
 
 _noted: dict[str, None] = {}
 _names: frozenset[str] = frozenset()
@@ -44,7 +45,7 @@ def clean(text: str) -> str:
 
 
 @lru_cache(maxsize=1)
-def _filter(secrets: Tuple[str, ...], names: frozenset[str]) -> Callable[[str], str]:
+def _filter(secrets: tuple[str, ...], names: frozenset[str]) -> Callable[[str], str]:
     from osvc_ha.planner.secrecy import Filter
 
     return Filter(secrets, names)
@@ -89,8 +90,6 @@ def unfiltered_stdout() -> Any:
 
 def filter_log() -> None:
     """Filter the records of all loggers, for handlers that do not write to our streams: the journal's, and those of agent 2.1."""
-    import logging
-
     make = logging.getLogRecordFactory()
     if make.__module__ == __name__:
         return

@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Dict, TypeVar
-
-KeyT = TypeVar("KeyT")
-ResultT = TypeVar("ResultT")
+lazy from concurrent.futures import ThreadPoolExecutor
+lazy from contextvars import copy_context
 
 
-def of_each(ask: Callable[[KeyT], ResultT], nodes: Iterable[KeyT], at_once: int = 0) -> Dict[KeyT, ResultT]:
+def of_each[KeyT, ResultT](ask: Callable[[KeyT], ResultT], nodes: Iterable[KeyT], at_once: int = 0) -> dict[KeyT, ResultT]:
     """Return each node's answer, in the given order. ``ask`` needs a deadline of its own. at_once: not all of them."""
-    # Not at the top: the status of a system on one node does not need it.
-    from concurrent.futures import ThreadPoolExecutor
-    from contextvars import copy_context
-
     asked = tuple(nodes)
     with ThreadPoolExecutor(at_once or len(asked) or 1) as pool:
         answers = [pool.submit(copy_context().run, ask, node) for node in asked]

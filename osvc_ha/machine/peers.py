@@ -19,20 +19,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set, Type, TypeVar, cast, get_type_hints
+from typing import Any, Concatenate, cast, get_type_hints
+
+lazy import msgspec
 
 from osvc_ha import PROGRAM
 from osvc_ha.host import Host
 from osvc_ha.machine import output, ssh
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError, TimedOut
-
-if TYPE_CHECKING:
-    from typing_extensions import Concatenate, ParamSpec
-
-    Arguments = ParamSpec("Arguments")
-
-ResultT = TypeVar("ResultT")
-FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 
 COMMAND = "answer"
 SECONDS = 60.0
@@ -44,7 +38,7 @@ NOT_FOUND = 127
 STANDARD_INPUT = 0
 STANDARD_OUTPUT = 1
 CHUNK = 1 << 20
-_answerable: Set[Callable[..., Any]] = set()
+_answerable: set[Callable[..., Any]] = set()
 
 
 class Unreached(ObserveError):
@@ -62,7 +56,7 @@ class OtherRelease(Unreached):
     """A node's osvc_ha does not understand the request, or ours does not understand its answer."""
 
 
-def answerable(function: FunctionT) -> FunctionT:
+def answerable[FunctionT: Callable[..., Any]](function: FunctionT) -> FunctionT:
     """Let other nodes call a module's function. Its first parameter is the Host, and msgspec knows its other types, or they are Path."""
     _answerable.add(function)
     return function
@@ -80,9 +74,9 @@ class Peer:
     host: Host
     seconds: float = SECONDS
     via: str = ""
-    variables: Optional[Mapping[str, str]] = None
+    variables: Mapping[str, str] | None = None
 
-    def ask(
+    def ask[**Arguments, ResultT](
         self, function: Callable[Concatenate[Host, Arguments], ResultT], /, *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> ResultT:
         """Call a function on the node, and return its result.
@@ -97,11 +91,11 @@ class Peer:
             answer = self._send_request(write_request(function, arguments, named))
             return cast(ResultT, convert_value(answer.value, get_type_hints(function)["return"]))
 
-    def spell_command(self, argv: Sequence[str], *ssh_options: str) -> List[str]:
+    def spell_command(self, argv: Sequence[str], *ssh_options: str) -> list[str]:
         """Return the command line that runs a program on the node. Only for streams, such as tar's or a terminal's."""
         return list(argv) if self.is_local else ssh.spell_command(self.node, argv, *ssh_options)
 
-    def spell_own_command(self, words: Sequence[str]) -> List[str]:
+    def spell_own_command(self, words: Sequence[str]) -> list[str]:
         """Return the command line that runs osvc-ha on the node. Only for streams."""
         if self.via:
             return ssh.spell_via(self.via, self.node, words)
@@ -155,14 +149,14 @@ def naming_node(node: str) -> Iterator[None]:
 class _Request:
     module: str
     function: str
-    arguments: Dict[str, Any]
+    arguments: dict[str, Any]
 
 
 @dataclass(frozen=True)
 class _Failure:
     """classes: the error's class and its bases."""
 
-    classes: List[str]
+    classes: list[str]
     message: str
 
 
@@ -173,9 +167,9 @@ class Answer:
     secrets: those that the function has read. The caller hides them in its output, as it would after a call of its own.
     """
 
-    secrets: List[str]
+    secrets: list[str]
     value: Any = None
-    failure: Optional[_Failure] = None
+    failure: _Failure | None = None
     is_note: bool = False
 
 
@@ -208,7 +202,7 @@ def answer_request() -> None:
         send_answer(Answer(output.list_secrets(), result))
 
 
-def read_line() -> Optional[str]:
+def read_line() -> str | None:
     """Return the caller's next line; None when it is gone. It sends each line only after an answer to the one before."""
     chunks = []
     while chunk := os.read(STANDARD_INPUT, CHUNK):
@@ -224,7 +218,7 @@ def send_answer(answer: Answer) -> None:
         sink.write(f"\n{MARK}{_encode(answer)}\n")
 
 
-def _call_function(line: Optional[str]) -> Any:
+def _call_function(line: str | None) -> Any:
     try:
         request: _Request = convert_value(json.loads(line or ""), _Request)
     except ValueError as error:
@@ -249,7 +243,7 @@ def _find_function(request: _Request) -> Callable[..., Any]:
         except ModuleNotFoundError as error:
             if not f"{request.module}.".startswith(f"{error.name}."):
                 raise
-    function: Optional[Callable[..., Any]] = getattr(module, request.function, None)
+    function: Callable[..., Any] | None = getattr(module, request.function, None)
     if callable(function) and function in _answerable:
         return function
     raise OtherRelease(f"its osvc_ha is of another release, without {request.module}.{request.function}; {UPGRADE}")
@@ -277,7 +271,7 @@ def _name_class(kind: type) -> str:
     return f"{kind.__module__}.{kind.__qualname__}"
 
 
-def _find_class(names: Sequence[str]) -> Type[HaError]:
+def _find_class(names: Sequence[str]) -> type[HaError]:
     """Return the first of these error classes that a message alone makes. Nobody catches one that this process has not imported."""
     known = [HaError]
     for kind in known:
@@ -288,9 +282,6 @@ def _find_class(names: Sequence[str]) -> Type[HaError]:
 
 def _encode(value: object) -> str:
     """Return a value as one line of ASCII. msgspec's own JSON refuses a file name that is not UTF-8."""
-    # Not at the top, for a status check imports modules that have answerable functions.
-    import msgspec
-
     return json.dumps(msgspec.to_builtins(value, str_keys=True, enc_hook=_encode_path))
 
 
@@ -302,8 +293,6 @@ def _encode_path(value: object) -> str:
 
 def convert_value(value: object, kind: Any) -> Any:
     """Return what JSON has carried as a value of this type. OtherRelease if it does not fit."""
-    import msgspec
-
     try:
         return msgspec.convert(value, kind, str_keys=True, dec_hook=lambda path_class, text: path_class(text))
     except msgspec.ValidationError as error:

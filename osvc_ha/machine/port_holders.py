@@ -8,7 +8,7 @@ from __future__ import annotations
 import pwd
 import re
 import shlex
-from typing import Dict, NamedTuple, Optional, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.ports import Listening, sockets
@@ -45,7 +45,7 @@ def who_listens(port: int, host: Host, address: str = "") -> str:
     return "" if found is None else f"port {port} is taken by {found.said}; {found.way_out}"
 
 
-def holder(port: int, host: Host, address: str = "") -> Optional[Holder]:
+def holder(port: int, host: Host, address: str = "") -> Holder | None:
     """Return the same in its parts."""
     try:
         pids = _pids_at(address, port, host)
@@ -56,7 +56,7 @@ def holder(port: int, host: Host, address: str = "") -> Optional[Holder]:
     return _about(min(pids - {0}), port, host) if pids else None
 
 
-def _pids_at(address: str, port: int, host: Host) -> Set[int]:
+def _pids_at(address: str, port: int, host: Host) -> set[int]:
     """Find the processes that serve this address. For a host name, and where there is none, those of every address count."""
     if not any(number == port for _, number in host.listening()):
         return set()
@@ -128,7 +128,7 @@ def _group(text: str) -> str:
     return next((path for path in named if path.strip("/")), "")
 
 
-def _service(reported: Dict[str, str]) -> str:
+def _service(reported: dict[str, str]) -> str:
     if reported.get(SERVICE):
         return reported[SERVICE]
     parts = [reported.get(f"OPENSVC_{key}", "") for key in ("NAMESPACE", "KIND", "NAME")]
@@ -138,14 +138,14 @@ def _service(reported: Dict[str, str]) -> str:
 def _account(uid: str) -> str:
     try:
         return pwd.getpwuid(int(uid)).pw_name
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return f"user {uid}"
 
 
 # The process of a server that may run in a container. There it has another pid, which is the one that it says of itself.
 
 # Address and port -> process and its identity. The search reads /proc of every process, and a follower checks often.
-_FOUND: Dict[Tuple[str, int], Tuple[int, str]] = {}
+_FOUND: dict[tuple[str, int], tuple[int, str]] = {}
 
 
 def pid_at(address: str, port: int, host: Host) -> int:

@@ -12,11 +12,13 @@ import socket
 import struct
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Any, List, Tuple, Union
+from typing import Any
+
+lazy import psutil
 
 from osvc_ha.planner.errors import ObserveError
 
-Listening = Tuple[str, int]
+Listening = tuple[str, int]
 
 NETLINK_SOCK_DIAG = 4
 SOCK_DIAG_BY_FAMILY = 20
@@ -59,14 +61,11 @@ def _answers(kernel: socket.socket) -> Iterator[bytes]:
             packet = packet[(length + 3) & ~3 :]
 
 
-def sockets(pid: int = 0) -> List[Tuple[Listening, int]]:
+def sockets(pid: int = 0) -> list[tuple[Listening, int]]:
     """List the listening TCP sockets of this network, or of one process, each with a process that has it (0 if only root can see which).
 
     ObserveError when the kernel's tables cannot be read.
     """
-    # Not at the top, because most status checks need no psutil.
-    import psutil
-
     try:
         rows: Sequence[Any] = psutil.Process(pid).net_connections("tcp") if pid else psutil.net_connections("tcp")
     except psutil.Error:
@@ -77,7 +76,7 @@ def sockets(pid: int = 0) -> List[Tuple[Listening, int]]:
 
 
 @lru_cache(maxsize=256)
-def _address(raw: Union[bytes, str]) -> str:
+def _address(raw: bytes | str) -> str:
     """A thousand listeners have few addresses."""
     address = ipaddress.ip_address(raw)
     mapped = getattr(address, "ipv4_mapped", None)

@@ -12,10 +12,9 @@ import errno
 import socket
 import struct
 from dataclasses import dataclass
-from typing import Dict, Optional, Tuple
 
 # A socket's family and address.
-Address = Tuple[int, Tuple[object, ...]]
+Address = tuple[int, tuple[object, ...]]
 # Between two probes: at most the 0.2 s after which the kernel confirms a connection.
 CALM_SECONDS = 0.1
 # With more than this between two probes, this node was not listening.
@@ -49,7 +48,7 @@ class Probe:
     def __init__(self, address: Address) -> None:
         self._address = address
         # By the time of the request, the oldest first.
-        self._open: Dict[float, socket.socket] = {}
+        self._open: dict[float, socket.socket] = {}
 
     def probe(self, now: float) -> None:
         """Send a request that is known by its time, ``now``."""
@@ -59,7 +58,7 @@ class Probe:
         with contextlib.suppress(OSError):
             self._open[now] = request(self._address)
 
-    def answered(self) -> Optional[float]:
+    def answered(self) -> float | None:
         """Return the time of the latest request that was answered since the last call; None without one."""
         latest = None
         for at, sent in list(self._open.items()):
@@ -91,7 +90,7 @@ class Hearing:
     known: bool = False
 
 
-def hear(before: Hearing, answered: Optional[float], now: float) -> Hearing:
+def hear(before: Hearing, answered: float | None, now: float) -> Hearing:
     """The next question is asked ``now``. answered: when the latest question was asked that has an answer by now, None for none."""
     known = before.known or answered is not None
     if now - before.asked > LONGEST_GAP or answered == before.asked:

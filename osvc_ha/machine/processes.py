@@ -10,15 +10,13 @@ import contextlib
 import os
 from collections.abc import Callable, Collection
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, Tuple, TypeVar
+from typing import NamedTuple
+
+lazy import psutil
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 
-if TYPE_CHECKING:
-    import psutil
-
-ValueT = TypeVar("ValueT")
 PROC = Path("/proc")
 # In /proc/<pid>/stat, counted from the state on: proc_pid_stat(5).
 STATE = 0
@@ -36,7 +34,7 @@ class Process(NamedTuple):
     """A running process. argv: its command line, which the process itself may have changed since its start."""
 
     pid: int
-    argv: Tuple[str, ...]
+    argv: tuple[str, ...]
 
     def has(self, value: str, *options: str) -> bool:
         """Does the command line give one of these options that value, as ``--option value`` or ``--option=value``?"""
@@ -49,7 +47,7 @@ class Process(NamedTuple):
 Ours = Callable[[Process], bool]
 
 
-def search(ours: Ours, host: Host, names: Collection[str] = ()) -> Tuple[Process, ...]:
+def search(ours: Ours, host: Host, names: Collection[str] = ()) -> tuple[Process, ...]:
     """Return every running process that is ours, by pid. names: only programs of these names are looked at."""
     pids = sorted(int(name) for name in host.names(PROC) if name.isdecimal())
     named = (pid for pid in pids if not names or text_of(pid, "comm", host).strip() in names)
@@ -68,7 +66,7 @@ def pid_in(file: Path, host: Host) -> int:
     return int(words[0]) if words and words[0].isascii() and words[0].isdecimal() else 0
 
 
-def command_line(pid: int, host: Host) -> Tuple[str, ...]:
+def command_line(pid: int, host: Host) -> tuple[str, ...]:
     """Return the program and arguments; empty for a process that has ended, reaped or not, and for a thread of the kernel.
 
     The kernel shows none during an exec, which is waited for. HAProxy's master makes one after each start and reload.
@@ -99,7 +97,7 @@ def identity(pid: int, host: Host) -> str:
     return fields[BEGUN] if fields and fields[STATE] not in ("Z", "X") else ""
 
 
-def read_ticks(pid: int, host: Host) -> Tuple[str, ...]:
+def read_ticks(pid: int, host: Host) -> tuple[str, ...]:
     """Return a process's ``identity`` and the CPU that its threads have taken, for comparison; nothing when it has ended."""
     fields = _stat(pid, host)
     return (fields[BEGUN], fields[USER_TICKS], fields[KERNEL_TICKS]) if fields else ()
@@ -119,11 +117,8 @@ def has_ended(pid: int, was: str, host: Host) -> bool:
     return started(pid, host) != was or not host.alive(pid)
 
 
-def read(pid: int, attribute: Callable[[psutil.Process], ValueT], default: ValueT) -> ValueT:
+def read[ValueT](pid: int, attribute: Callable[[psutil.Process], ValueT], default: ValueT) -> ValueT:
     """Ask psutil about a process. Returns the default when the process has ended, or is not ours to read."""
-    # Not at the top, because most status checks need no psutil.
-    import psutil
-
     # A kernel without accounting of I/O has no io_counters.
     with contextlib.suppress(psutil.Error, OSError, AttributeError):
         return attribute(psutil.Process(pid))
@@ -145,17 +140,17 @@ def waits_for_device(pid: int) -> bool:
     return read(pid, lambda process: process.status() == "disk-sleep", False)
 
 
-def cpu_time(pid: int) -> Tuple[float, ...]:
+def cpu_time(pid: int) -> tuple[float, ...]:
     """Return the seconds in user and kernel mode, for comparison with an earlier reading."""
     return read(pid, lambda process: tuple(process.cpu_times()[:2]), ())
 
 
-def transferred(pid: int) -> Tuple[int, ...]:
+def transferred(pid: int) -> tuple[int, ...]:
     """Return the bytes read and written, for comparison with an earlier reading."""
     return read(pid, lambda process: tuple(process.io_counters()[2:]), ())
 
 
-def switches(pid: int) -> Tuple[int, ...]:
+def switches(pid: int) -> tuple[int, ...]:
     """Return the context switches of the main thread, for comparison with an earlier reading."""
     return read(pid, lambda process: tuple(process.num_ctx_switches()), ())
 
@@ -180,7 +175,7 @@ def text_of(pid: int, file: str, host: Host) -> str:
     return ""
 
 
-def _stat(pid: int, host: Host) -> Tuple[str, ...]:
+def _stat(pid: int, host: Host) -> tuple[str, ...]:
     # The name stands in front in parentheses, and may hold spaces and parentheses itself.
     return tuple(text_of(pid, "stat", host).rpartition(")")[2].split())
 

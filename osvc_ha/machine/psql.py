@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine import distance
@@ -33,7 +32,7 @@ class Login:
     password: str = field(repr=False)
     database: str = "postgres"
     ca: str = ""
-    inside: Tuple[str, ...] = ()
+    inside: tuple[str, ...] = ()
     delay: float = 0.0
 
     def ask(self, address: str, port: int, statement: str, host: Host, seconds: float = SECONDS) -> str:

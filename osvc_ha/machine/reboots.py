@@ -8,7 +8,6 @@ import struct
 import syslog
 from contextlib import suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -39,7 +38,7 @@ class Watchdog:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._device: Optional[int] = None
+        self._device: int | None = None
         # An earlier process may have left it running.
         self._may_run = True
 

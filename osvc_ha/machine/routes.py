@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from ipaddress import IPv4Network
-from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
@@ -12,7 +11,7 @@ from osvc_ha.planner.errors import ApplyError
 SECONDS = 15.0
 
 
-def list_routes(host: Host) -> Dict[IPv4Network, str]:
+def list_routes(host: Host) -> dict[IPv4Network, str]:
     """Map each IPv4 network that has a route to its interface."""
     rows = json.loads(host.run(["ip", "-4", "-json", "route", "show", "table", "all"], SECONDS).out or "[]")
     routes = {IPv4Network(row["dst"]): row.get("dev", "") for row in rows if row["dst"] != "default"}

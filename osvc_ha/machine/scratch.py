@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from signal import Signals
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import account, plain_environment, run_as
@@ -58,9 +57,9 @@ def server(
     ready: Callable[[], bool],
     host: Host,
     user: str = "",
-    variables: Optional[Mapping[str, str]] = None,
+    variables: Mapping[str, str] | None = None,
     matters: Matters = lambda line: "",
-    gentle: Optional[Signals] = None,
+    gentle: Signals | None = None,
     patience: float = END_SECONDS,
     inside: Sequence[str] = (),
 ) -> Iterator[None]:

@@ -7,7 +7,7 @@ import re
 import signal
 from collections.abc import Mapping
 from pathlib import Path
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -34,7 +34,7 @@ class Scratch(NamedTuple):
     user: str
     role: str
     host: Host
-    inside: Tuple[str, ...] = ()
+    inside: tuple[str, ...] = ()
 
     @property
     def home(self) -> Path:

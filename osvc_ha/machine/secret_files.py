@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import stat
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import give
@@ -27,7 +26,7 @@ def one_line(text: str) -> str:
     return secret
 
 
-def login_in(text: str) -> Tuple[str, str]:
+def login_in(text: str) -> tuple[str, str]:
     """Return the user and password in a file with the line `user:password`.
 
     Without a colon the password is "". ConfigError as ``one_line``.

@@ -6,7 +6,6 @@ import os
 import pwd
 import shlex
 from collections.abc import Sequence
-from typing import List, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 
@@ -17,7 +16,7 @@ KEYS = ("opensvc", "id_ed25519", "id_ecdsa", "id_rsa")
 SSH_FAILED = 255
 
 
-def find_key_options() -> Tuple[str, ...]:
+def find_key_options() -> tuple[str, ...]:
     """Return the options without which ssh would not use the agent's key."""
     # As ssh itself does. A sender or a hook has another $HOME, or none.
     home = pwd.getpwuid(os.geteuid()).pw_dir
@@ -25,12 +24,12 @@ def find_key_options() -> Tuple[str, ...]:
     return tuple(word for file in files for word in ("-i", file)) if files and files[0].endswith(KEYS[0]) else ()
 
 
-def ssh_to(node: str, *options: str) -> Tuple[str, ...]:
+def ssh_to(node: str, *options: str) -> tuple[str, ...]:
     """Return the words before a remote command. ssh asks no question."""
     return ("ssh", *OPTIONS, *find_key_options(), *options, node)
 
 
-def spell_command(node: str, argv: Sequence[str], *options: str) -> List[str]:
+def spell_command(node: str, argv: Sequence[str], *options: str) -> list[str]:
     """Return the command line that runs a program on another node. Each word arrives as it is."""
     return [*ssh_to(node, *options), shlex.join(argv)]
 
@@ -40,13 +39,13 @@ def spell_remote_shell() -> str:
     return shlex.join(("ssh", *OPTIONS, *find_key_options()))
 
 
-def spell_sftp_command(server: str, port: Optional[str]) -> str:
+def spell_sftp_command(server: str, port: str | None) -> str:
     """Return the line that connects its standard streams to a server's SFTP."""
     options = ("-p", port) if port else ()
     return shlex.join((*ssh_to(server, *options), "-s", "sftp"))
 
 
-def spell_via(via: str, node: str, words: Sequence[str]) -> List[str]:
+def spell_via(via: str, node: str, words: Sequence[str]) -> list[str]:
     """Return the command line that runs osvc-ha on a node by the command of the option --via."""
     route = split_via(via)
     if "ssh" in map(os.path.basename, route):
@@ -54,7 +53,7 @@ def spell_via(via: str, node: str, words: Sequence[str]) -> List[str]:
     return [*(word.replace("{node}", node) for word in route), *words]
 
 
-def split_via(via: str) -> List[str]:
+def split_via(via: str) -> list[str]:
     """Return the words of the option --via. ConfigError if a shell would not take them."""
     try:
         return shlex.split(via)

@@ -1,4 +1,4 @@
-"""The TLS contexts of our clients, and the PEM files that they load. ssl is imported where it is used, because that is slow."""
+"""The TLS contexts of our clients, and the PEM files that they load."""
 
 from __future__ import annotations
 
@@ -6,13 +6,10 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import ssl
 
 from osvc_ha.machine.memory_files import open_in_memory
 from osvc_ha.machine.whole_files import MARKS, read_text
-
-if TYPE_CHECKING:
-    import ssl
 
 NO_CA = "has no certificate in PEM; put the CA's certificate there (`openssl pkcs7 -print_certs` converts a .p7b file)"
 
@@ -23,8 +20,6 @@ class NoCa(OSError):
 
 def client_context(ca: str, certificate: str = "", key: str = "") -> ssl.SSLContext:
     """Verifies servers by this CA; "" for the system's CAs. certificate, key: ours; "" for none. OSError for a file that is unfit."""
-    import ssl
-
     with readable(ca) as authority:
         try:
             context = ssl.create_default_context(cafile=authority or None)
@@ -40,10 +35,8 @@ def client_context(ca: str, certificate: str = "", key: str = "") -> ssl.SSLCont
 def as_servers_verify(context: ssl.SSLContext) -> ssl.SSLContext:
     """Relax a context to the servers' rules.
 
-    From 3.13 on, Python refuses certificates without some extensions, such as a CA without keyUsage. The servers accept them.
+    Python refuses certificates without some extensions, such as a CA without keyUsage. The servers accept them.
     """
-    import ssl
-
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
 

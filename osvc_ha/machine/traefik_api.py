@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import re
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.cluster.conventions import TRAEFIK_LOGIN_FILE, TRAEFIK_LOGIN_LINE
 from osvc_ha.host import Host
@@ -14,7 +14,7 @@ from osvc_ha.machine.http_api import get_json
 LOGIN = re.compile(rf"^{TRAEFIK_LOGIN_LINE}(\w+:\w+)$", re.MULTILINE | re.ASCII)
 
 
-def read_login(dynamic_dir: Path, host: Host) -> Optional[str]:
+def read_login(dynamic_dir: Path, host: Host) -> str | None:
     """Return the API's ``user:password``; None for a Traefik that has got none from osvc_ha."""
     found = LOGIN.search(host.read(dynamic_dir / TRAEFIK_LOGIN_FILE, lossy=True) or "")
     return found[1] if found else None

@@ -6,7 +6,6 @@ import json
 import re
 from collections.abc import Collection, Mapping
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.types import Object, settings_of
 from osvc_ha.host import Host
@@ -29,9 +28,9 @@ class Tuner:
         self._file = folder / FILE
         self._host = host
         # Settings that keywords give. The same setting in [env] wins.
-        self.by_keywords: Dict[str, str] = {}
+        self.by_keywords: dict[str, str] = {}
 
-    def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
+    def read(self, names: Collection[str]) -> tuple[str, Mapping[str, str]]:
         """Return the id of its process, and the values of those that it knows. HaError when it does not answer."""
         raise NotImplementedError
 
@@ -68,7 +67,7 @@ class Tuner:
             self.write(name, before)
         self._remember(tried)
 
-    def _tried(self) -> Dict[str, Tried]:
+    def _tried(self) -> dict[str, Tried]:
         text = self._host.read(self._file, lossy=True) or "{}"
         try:
             return TRIED_FORMAT.convert_named(parse_document(text, self._file), self._file)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import List
-
 from osvc_ha.cluster.networks import ONE, name_device, name_tunnel, read_table
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -16,7 +14,7 @@ from osvc_ha.planner.round_trips import FARTHEST
 ANSWER_SECONDS = COPIES * 2 * FARTHEST
 
 
-def find_unreached_nodes(path: str, cluster: Cluster) -> List[str]:
+def find_unreached_nodes(path: str, cluster: Cluster) -> list[str]:
     """Return the nodes that run a network service, and do not answer through its tunnels."""
     table = read_table(cluster.object(path)).with_nodes(cluster)
     peers = (node for node in cluster.object(path).placed() if node != cluster.local and node in cluster.alive() and node in table.nodes)

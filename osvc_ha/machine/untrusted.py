@@ -12,7 +12,6 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)
 
@@ -54,7 +53,7 @@ def open_entry(root: Path, name: str, kind: int = stat.S_IFREG, make: bool = Fal
 
 
 @contextmanager
-def open_parent(root: Path, name: str, make: bool = False) -> Iterator[Tuple[int, str]]:
+def open_parent(root: Path, name: str, make: bool = False) -> Iterator[tuple[int, str]]:
     """Yield the descriptor of an entry's directory, and its name there."""
     parent, _, last = name.rpartition("/")
     with open_entry(root, parent, stat.S_IFDIR, make) as directory:
@@ -66,7 +65,7 @@ def name_descriptor(descriptor: int) -> str:
     return f"/proc/self/fd/{descriptor}"
 
 
-def stat_entry(root: Path, name: str) -> Optional[os.stat_result]:
+def stat_entry(root: Path, name: str) -> os.stat_result | None:
     """Return the lstat of an entry; None if it is missing."""
     with suppress(FileNotFoundError), _locate_entry(root, name) as entry:
         return os.fstat(entry)
@@ -85,7 +84,7 @@ def read_start(root: Path, name: str, size: int) -> bytes:
     return b""
 
 
-def list_entries(directory: int) -> Dict[str, os.stat_result]:
+def list_entries(directory: int) -> dict[str, os.stat_result]:
     """Return the lstat of each entry of an open directory."""
     found = {}
     for name in os.listdir(directory):
@@ -97,7 +96,7 @@ def list_entries(directory: int) -> Dict[str, os.stat_result]:
     return found
 
 
-def walk_entries(root: Path) -> Iterator[Tuple[str, os.stat_result]]:
+def walk_entries(root: Path) -> Iterator[tuple[str, os.stat_result]]:
     """Yield the name and lstat of each entry below a root."""
     left = [""] if root.is_dir() else []
     while left:
@@ -117,7 +116,7 @@ def leaves_folder(path: str, folder: str) -> bool:
             return True
         # realpath gives up at a very long path, without an error.
         return os.path.exists(path) and not os.path.samestat(os.stat(path), os.lstat(real))
-    except (OSError, RecursionError):
+    except OSError, RecursionError:
         return True
 
 

@@ -10,7 +10,6 @@ import stat
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 
@@ -19,7 +18,7 @@ Wake = Callable[[], None]
 
 
 @contextlib.contextmanager
-def follow_file(path: Optional[Path], wake: Wake, every: float) -> Iterator[None]:
+def follow_file(path: Path | None, wake: Wake, every: float) -> Iterator[None]:
     """While the context lasts, wake whenever the file is replaced. Does nothing without a path.
 
     The file is polled, which works on every file system. A missed change is seen at the next check.
@@ -47,7 +46,7 @@ def follow_file(path: Optional[Path], wake: Wake, every: float) -> Iterator[None
         thread.join()
 
 
-def _mark(path: Path) -> Optional[Tuple[int, int, int]]:
+def _mark(path: Path) -> tuple[int, int, int] | None:
     try:
         found = path.stat()
     except OSError:
@@ -56,7 +55,7 @@ def _mark(path: Path) -> Optional[Tuple[int, int, int]]:
 
 
 @contextlib.contextmanager
-def follow_wakeups(path: Optional[Path], wake: Wake) -> Iterator[None]:
+def follow_wakeups(path: Path | None, wake: Wake) -> Iterator[None]:
     """Listen on a unix datagram socket with mode 0600. Every datagram wakes; its content is ignored. Does nothing without a path.
 
     The socket of a dead follower is replaced. ConfigError when another follower listens there, or the socket cannot be created.

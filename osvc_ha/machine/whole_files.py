@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import codecs
 from pathlib import Path
-from typing import Union
 
 from osvc_ha.machine import output
 from osvc_ha.planner.errors import ObserveError
@@ -14,7 +13,7 @@ from osvc_ha.planner.errors import ObserveError
 MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
-def decoded(raw: Union[bytes, bytearray], lossy: bool = False) -> str:
+def decoded(raw: bytes | bytearray, lossy: bool = False) -> str:
     """Return the text, with newlines as Python has them. UnicodeDecodeError when the bytes are no text; lossy: those bytes are replaced."""
     coding = "utf-16" if raw.startswith(MARKS) else "utf-8-sig"
     return raw.decode(coding, "replace" if lossy else "strict").replace("\r\n", "\n").replace("\r", "\n")

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.agents.feed import JUST_STARTED, SettledFeed
 from osvc_ha.agents.follow import follow_agent
@@ -37,9 +37,9 @@ class Reading(NamedTuple):
 
     began: float
     ended: float
-    cluster: Optional[Cluster] = None
+    cluster: Cluster | None = None
     is_settled: bool = False
-    error: Optional[HaError] = None
+    error: HaError | None = None
     status: Mapping[str, Any] = {}
 
 
@@ -58,9 +58,9 @@ class NodeFeed:
     node: whose view of the snapshot is taken. poll: seconds between two checks of the snapshot's file.
     """
 
-    def __init__(self, snapshot: Optional[Path], host: Host, node: str = "", poll: float = SNAPSHOT_POLL) -> None:
+    def __init__(self, snapshot: Path | None, host: Host, node: str = "", poll: float = SNAPSHOT_POLL) -> None:
         self.engine = EngineEvents(host, lambda: self._engine_changed.set())
-        self.last_settled: Optional[Cluster] = None
+        self.last_settled: Cluster | None = None
         self._snapshot = snapshot
         self._poll = poll
         self._host = host
@@ -70,7 +70,7 @@ class NodeFeed:
         self._changed_at = 0.0
         self._changed = threading.Event()
         self._engine_changed = threading.Event()
-        self._subscribers: List[Subscriber] = []
+        self._subscribers: list[Subscriber] = []
         self._ring: Wake = lambda: None
 
     @contextmanager
@@ -112,14 +112,14 @@ class NodeFeed:
         """Return a recent reading, unless the daemon is still learning the cluster."""
         return self.read_with_status()[0]
 
-    def read_with_status(self) -> Tuple[Cluster, Mapping[str, Any]]:
+    def read_with_status(self) -> tuple[Cluster, Mapping[str, Any]]:
         """Return what ``read_settled`` does, and the agent's document that it was made of."""
         reading = self._read_recent()
         if reading.cluster and not reading.is_settled:
             raise ObserveError(JUST_STARTED)
         return _unpack(reading), reading.status
 
-    def read_even_unsettled(self, anew: bool) -> Tuple[Cluster, Mapping[str, Any]]:
+    def read_even_unsettled(self, anew: bool) -> tuple[Cluster, Mapping[str, Any]]:
         """Return a reading and the agent's document. anew: the reading begins after this call."""
         reading = self._read_since(time.monotonic()) if anew else self._read_recent()
         return _unpack(reading), reading.status
@@ -129,7 +129,7 @@ class NodeFeed:
         return self._source.evaluated(path, section)
 
     @contextmanager
-    def waking(self, wake: Wake, inputs: Optional[Inputs] = None) -> Iterator[None]:
+    def waking(self, wake: Wake, inputs: Inputs | None = None) -> Iterator[None]:
         """Call ``wake`` whenever the cluster changes; or only when this function of it does."""
         subscriber = Subscriber(wake, inputs or (lambda cluster: cluster))
         self._subscribers.append(subscriber)

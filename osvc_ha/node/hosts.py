@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import ContextManager, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.child import Redirection
@@ -17,12 +17,12 @@ from osvc_ha.node.follower.loop import StoppableHost
 class _Inheriting(Host):
     """Gives its programs its own variables."""
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
+    def _command(
+        self, argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection
+    ) -> AbstractContextManager[subprocess.Popen[str]]:
         return super()._command(argv, self.environ if env is None else env, files)
 
-    def launch(
-        self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "", umask: Optional[int] = None
-    ) -> int:
+    def launch(self, argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None, user: str = "", umask: int | None = None) -> int:
         """Start a program that outlives us."""
         return super().launch(argv, log, self.environ if env is None else env, user, umask)
 
@@ -30,7 +30,7 @@ class _Inheriting(Host):
 class JobHost(_Inheriting, StoppableHost):
     """The machine of a job."""
 
-    def __init__(self, environ: Optional[Mapping[str, str]]) -> None:
+    def __init__(self, environ: Mapping[str, str] | None) -> None:
         super().__init__()
         self.environ = os.environ if environ is None else environ
 
@@ -57,7 +57,9 @@ class CallHost(_Inheriting, TimedHost):
         self._refuse_abandoned()
         super().sleep(seconds)
 
-    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]], files: Redirection) -> ContextManager[subprocess.Popen[str]]:
+    def _command(
+        self, argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection
+    ) -> AbstractContextManager[subprocess.Popen[str]]:
         self._refuse_abandoned()
         return super()._command(argv, env, files)
 

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Dict, List
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.siblings import list_resources
@@ -38,8 +37,8 @@ def limit_logs(hosting: Hosting) -> None:
     """Check the logs until the node process ends. Each new failure is logged once."""
     host = hosting.host
     listed_at = -math.inf
-    limits: Dict[Path, int] = {}
-    failures: Dict[Path, str] = {}
+    limits: dict[Path, int] = {}
+    failures: dict[Path, str] = {}
 
     def attempt(log: Path, cut: Callable[[], None]) -> None:
         try:
@@ -65,9 +64,9 @@ def limit_logs(hosting: Hosting) -> None:
                 attempt(log, partial(logs.free_old_lines, log, LONG_IN_ENGINE, host))
 
 
-def list_server_logs(cluster: Cluster) -> List[Path]:
+def list_server_logs(cluster: Cluster) -> list[Path]:
     """Return the logs that the systems of this node's services name."""
-    found: List[Path] = []
+    found: list[Path] = []
     for service in cluster.objects_here().values():
         for system in map(load_system, set(list_resources(service.config).values())):
             # The resource's own status names a wrong keyword.

@@ -8,14 +8,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import List, Optional, TextIO
+from typing import TextIO
 
 from osvc_ha.machine.output import filter_log
 from osvc_ha.node.follower.log_lines import TEXT
 
-_OWN: ContextVar[Optional[Sequence[logging.Handler]]] = ContextVar("handlers", default=None)
+_OWN: ContextVar[Sequence[logging.Handler] | None] = ContextVar("handlers", default=None)
 # The handlers that also get the lines of the shared threads, such as the loss of the agent.
-_SHARING: List[logging.Handler] = []
+_SHARING: list[logging.Handler] = []
 
 
 class _Router(logging.Handler):

@@ -14,7 +14,6 @@ import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.jobs.files import SYNC, Job
 from osvc_ha.agents.jobs.hosting import PART, Hosting
@@ -37,7 +36,7 @@ SWITCH_SECONDS = 0.001
 YOUNG_OBJECTS = 50_000
 # For glibc's mallopt: M_ARENA_MAX, and M_MMAP_THRESHOLD.
 ALLOCATOR = {-8: 1, -3: 256 * 1024}
-PlanTask = Callable[[Call, NodeFeed, Locks], Optional[Task]]
+PlanTask = Callable[[Call, NodeFeed, Locks], Task | None]
 RunJob = Callable[[Job, Hosting], None]
 ListWork = Callable[[NodeFeed], Mapping[str, Work]]
 
@@ -48,7 +47,7 @@ class NodeProcess:
     list_work: returns the tasks of the layers above, by name.
     """
 
-    def __init__(self, snapshot: Optional[Path], run_job: RunJob, plan_task: PlanTask, list_work: ListWork) -> None:
+    def __init__(self, snapshot: Path | None, run_job: RunJob, plan_task: PlanTask, list_work: ListWork) -> None:
         self._host = Host()
         self._feed = NodeFeed(snapshot, self._host)
         self._follows_agent = snapshot is None
@@ -107,7 +106,7 @@ class NodeProcess:
             if listener in ready:
                 server.accept_call(listener)
 
-    def _plan_task(self, call: Call) -> Optional[Task]:
+    def _plan_task(self, call: Call) -> Task | None:
         if call.words[0] != SYNC:
             return self._plan_driver_task(call, self._feed, self._workers.turns)
         return Task(lambda *_: 0 if self._workers.sync_job(call.words[-1]) else 1, END_SECONDS, END_SECONDS, lambda _: 1)

@@ -6,7 +6,7 @@ import logging
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, Dict, Optional
+from typing import Any
 
 from osvc_ha.agents import failures, stopped_resources
 from osvc_ha.agents.jobs.hosting import Hosting
@@ -59,8 +59,8 @@ class _Retries:
     def __init__(self, hosting: Hosting) -> None:
         self._feed = hosting.feed
         self._host = hosting.host
-        self._histories: Dict[str, History] = {}
-        self._running: Dict[str, Thread] = {}
+        self._histories: dict[str, History] = {}
+        self._running: dict[str, Thread] = {}
         self._has_begun = False
 
     def check_services(self) -> float:
@@ -101,7 +101,7 @@ class _Retries:
         self._histories[path] = history
         return retry is not None
 
-    def _choose_retry(self, service: Object, cluster: Cluster, report: Report, tries: int) -> Optional[Retry]:
+    def _choose_retry(self, service: Object, cluster: Cluster, report: Report, tries: int) -> Retry | None:
         if report.state != "idle":
             # The agent starts, drains or shuts down.
             return None
@@ -118,7 +118,7 @@ class _Retries:
         except HaError as error:
             LOG.log(level, "%s: %s; that is tried again", path, error)
 
-    def _confirm_retry(self, path: str, retry: Retry, tries: int) -> Optional[str]:
+    def _confirm_retry(self, path: str, retry: Retry, tries: int) -> str | None:
         """Return the instance's state in words; None if a new reading asks for something else."""
         cluster = self._feed.read()
         own = cluster.object(path).instances.get(cluster.local)

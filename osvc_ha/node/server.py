@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.jobs import calls
 from osvc_ha.machine.output import clean
@@ -26,7 +26,7 @@ CREDENTIALS = struct.Struct("3i")
 class Call(NamedTuple):
     """Holds one command as its caller has it. text: its standard input. parent: the pid of the caller's parent."""
 
-    words: Tuple[str, ...]
+    words: tuple[str, ...]
     text: str
     environ: Mapping[str, str]
     parent: int
@@ -38,7 +38,7 @@ class Task(NamedTuple):
     seconds: after that long, each wait of the task fails. late: answers in place of a task that has not ended ``grace`` seconds later.
     """
 
-    run: Callable[[CallHost, Output], Optional[int]]
+    run: Callable[[CallHost, Output], int | None]
     seconds: float
     grace: float
     late: Callable[[Output], int]
@@ -84,7 +84,7 @@ def listen() -> socket.socket:
 class Server:
     """Answers calls. plan_task: returns None for a command that the caller has to run itself."""
 
-    def __init__(self, plan_task: Callable[[Call], Optional[Task]]) -> None:
+    def __init__(self, plan_task: Callable[[Call], Task | None]) -> None:
         self._plan_task = plan_task
         self._greeting = f"{calls.PROTOCOL} {calls.read_stamp()}\n".encode()
 
@@ -137,7 +137,7 @@ def _run_task(task: Task, host: CallHost, output: Output) -> None:
         output.send(calls.EXIT, str(code))
 
 
-def parse_call(request: bytes) -> Optional[Call]:
+def parse_call(request: bytes) -> Call | None:
     """Return the call in a request; None for anything else, such as the empty request of somebody who only wanted the greeting."""
     try:
         parent, text, count, *rest = os.fsdecode(request).split("\0")

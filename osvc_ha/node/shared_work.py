@@ -6,7 +6,6 @@ import logging
 import threading
 from contextlib import suppress
 from functools import partial
-from typing import Dict
 
 from osvc_ha.agents.jobs.hosting import Hosting, Wake
 from osvc_ha.node.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
@@ -22,7 +21,7 @@ NEIGHBOURS_PAUSE = 0.5
 NEIGHBOURS_RESYNC = 60.0
 
 
-def list_shared_work(wake_followers: Wake) -> Dict[str, Work]:
+def list_shared_work(wake_followers: Wake) -> dict[str, Work]:
     """Return the work by its name."""
     return {"neighbours": partial(_watch_neighbours, wake_followers), "firewall": _keep_firewall, "retries": retry_failures}
 

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Dict, Optional
 
 from osvc_ha.agents.jobs.files import Job, list_jobs, read_job
 from osvc_ha.agents.jobs.hosting import Ended, Feed, Hosting
@@ -30,7 +29,7 @@ class Locks:
     """Has one lock for each name."""
 
     def __init__(self) -> None:
-        self._locks: Dict[str, threading.Lock] = {}
+        self._locks: dict[str, threading.Lock] = {}
 
     def find_lock(self, name: str) -> threading.Lock:
         """Return the lock of a name."""
@@ -40,7 +39,7 @@ class Locks:
 class Worker:
     """One thread. Its work begins again after an error, and ends with ``end``. log: None for the log of the process."""
 
-    def __init__(self, name: str, work: Work, feed: Feed, turns: Locks, log: Optional[Path], job: Optional[Job] = None) -> None:
+    def __init__(self, name: str, work: Work, feed: Feed, turns: Locks, log: Path | None, job: Job | None = None) -> None:
         self.job = job
         self._log = log
         self._name = name
@@ -89,7 +88,7 @@ class Workers:
         self._run_job = run_job
         self._feed = feed
         self._host = host
-        self._workers: Dict[str, Worker] = {}
+        self._workers: dict[str, Worker] = {}
         self._syncing = Locks()
 
     def add_work(self, name: str, work: Work) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, Tuple, TypeVar
+from typing import Any, Generic, TypeVar
 
 KeyT = TypeVar("KeyT", bound=Any)
 ValueT = TypeVar("ValueT")
@@ -14,9 +14,9 @@ ValueT = TypeVar("ValueT")
 class Diff(Generic[KeyT, ValueT]):
     """What to create, update (key, old, new) and delete; each sorted by key."""
 
-    create: Tuple[Tuple[KeyT, ValueT], ...]
-    update: Tuple[Tuple[KeyT, ValueT, ValueT], ...]
-    delete: Tuple[Tuple[KeyT, ValueT], ...]
+    create: tuple[tuple[KeyT, ValueT], ...]
+    update: tuple[tuple[KeyT, ValueT, ValueT], ...]
+    delete: tuple[tuple[KeyT, ValueT], ...]
 
     def __bool__(self) -> bool:
         return bool(self.create or self.update or self.delete)

@@ -5,14 +5,12 @@
 
 from __future__ import annotations
 
-from typing import Optional
-
 
 class HaError(Exception):
     """The base of all of them. found: the command's results until then, which ``--format json`` prints beside the error."""
 
     exit_code = 1
-    found: Optional[dict[str, object]] = None
+    found: dict[str, object] | None = None
 
 
 class ConfigError(HaError):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Dict, NamedTuple, Tuple
+from typing import NamedTuple
 
 from .measures import Measure
 
@@ -38,9 +38,9 @@ class Certificate(NamedTuple):
         return self.ends - min(WARNING_SECONDS, WARNING_SHARE * (self.ends - self.begins))
 
 
-def sort_by_end(certificates: Iterable[Certificate]) -> Tuple[Certificate, ...]:
+def sort_by_end(certificates: Iterable[Certificate]) -> tuple[Certificate, ...]:
     """Return those that expire, the earliest first. A certificate with several sources keeps the first source."""
-    distinct: Dict[object, Certificate] = {}
+    distinct: dict[object, Certificate] = {}
     for certificate in certificates:
         if not certificate.date.startswith(NEVER):
             distinct.setdefault(certificate._replace(source="", remedy=""), certificate)

@@ -17,7 +17,7 @@ import re
 import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import field, fields, replace
-from typing import Any, Optional, Tuple, TypeVar
+from typing import Any, TypeVar
 
 from .errors import Unfit
 from .types import Keyword
@@ -37,12 +37,12 @@ A_FILE = "an absolute path without spaces or quotes"
 AUTO = "auto"
 
 
-def keywords_of(config: Any) -> Tuple[Keyword, ...]:
+def keywords_of(config: Any) -> tuple[Keyword, ...]:
     """Return the table of keywords that a Config declares, in its order."""
     return tuple(keyword for _, keyword in declared(config))
 
 
-def declared(config: Any) -> Tuple[Tuple[str, Keyword], ...]:
+def declared(config: Any) -> tuple[tuple[str, Keyword], ...]:
     """Return (field, keyword) of a Config."""
     found = ((field.name, field.metadata["keyword"]) for field in fields(config) if "keyword" in field.metadata)
     return tuple((name, replace(keyword, name=keyword.name or name)) for name, keyword in found)
@@ -96,10 +96,10 @@ def seconds(text: str, default: int, least: int, most: int, **more: Any) -> floa
     return value(text, read, str(default), type="number", least=least, most=most, unit="s", **more)
 
 
-def number_or_auto(text: str, least: int, most: int, **more: Any) -> Optional[int]:
+def number_or_auto(text: str, least: int, most: int, **more: Any) -> int | None:
     """Declare a keyword for a whole number within these, or ``auto``, the default, which is None."""
 
-    def read(written: str) -> Optional[int]:
+    def read(written: str) -> int | None:
         return None if written == AUTO else whole(written, least, most)
 
     return value(text, read, AUTO, type="number", least=least, most=most, choices=(AUTO,), **more)
@@ -138,12 +138,12 @@ def folder_or_auto(text: str, default: str) -> str:
     return value(text, lambda written: written if written == AUTO else read(written).rstrip("/"), default, type="file")
 
 
-def files(text: str, **more: Any) -> Tuple[str, ...]:
+def files(text: str, **more: Any) -> tuple[str, ...]:
     """Declare a keyword for paths, separated by spaces."""
     return many(text, shaped(FILE, A_FILE), **more)
 
 
-def many(text: str, read: Callable[[str], ValueT], default: str = "", by: Optional[str] = None, **more: Any) -> Tuple[ValueT, ...]:
+def many(text: str, read: Callable[[str], ValueT], default: str = "", by: str | None = None, **more: Any) -> tuple[ValueT, ...]:
     """Declare a keyword for several of what ``read`` takes. by: what separates them; None for spaces."""
     return value(text, lambda written: tuple(read(word) for word in written.split(by)), default, (), type="list" if by else "words", **more)
 
@@ -153,7 +153,7 @@ def program(text: str, default: str) -> str:
     return value(text, shaped(PROGRAM, "a program name or path"), default, type="program")
 
 
-def command(text: str) -> Tuple[str, ...]:
+def command(text: str) -> tuple[str, ...]:
     """Declare a keyword for a command with its arguments, quoted as in a shell."""
     return value(text, lambda written: tuple(shlex.split(written)), empty=(), type="command")
 

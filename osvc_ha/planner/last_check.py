@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.reconcile import Health
@@ -24,7 +24,7 @@ class Seen(NamedTuple):
     systems: Mapping[str, Health] = {}
 
 
-def troubles(seen: Seen) -> Tuple[str, ...]:
+def troubles(seen: Seen) -> tuple[str, ...]:
     """Return the problems that the follower cannot solve, one sentence each."""
     problem = (f"the follower cannot read the cluster: {seen.problem}",) if seen.problem else ()
     return (*problem, *(f"{name}: {line}" for name, health in sorted(seen.systems.items()) for line in health.lines))
@@ -48,7 +48,7 @@ def render_seen(seen: Seen) -> str:
     return SEEN_FORMAT.dump(_Stored(seen.pid, seen.looked_at, seen.problem, systems)) + "\n"
 
 
-def parse_seen(text: Optional[str]) -> Seen:
+def parse_seen(text: str | None) -> Seen:
     """Parse the file. A missing, damaged or unknown one counts as no check; the next check replaces it."""
     try:
         stored = SEEN_FORMAT.load(text or "{}", "the follower's last check")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Dict, List, NamedTuple, Tuple
+from typing import NamedTuple
 
 PREFIX = "osvc_ha_"
 UNITS = {"days": 86400, "h": 3600, "min": 60}
@@ -40,7 +40,7 @@ class Measure(NamedTuple):
     labels: Mapping[str, str] = {}
 
 
-Measures = Tuple[Measure, ...]
+Measures = tuple[Measure, ...]
 
 
 class Group(NamedTuple):
@@ -76,7 +76,7 @@ def spoken(seconds: float) -> str:
 
 def render(measures: Iterable[Measure]) -> str:
     """Return the page that Prometheus reads."""
-    lines: Dict[str, List[str]] = {}
+    lines: dict[str, list[str]] = {}
     for name, value, labels in measures:
         head = [f"# HELP {PREFIX}{name} {MEANINGS[name]}", f"# TYPE {PREFIX}{name} {'counter' if name.endswith('_total') else 'gauge'}"]
         pairs = ",".join(f'{key}="{_escaped(text)}"' for key, text in labels.items())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Type, TypeVar
+from typing import Any, TypeVar
 
 from .errors import ConfigError, Unfit
 from .keyword import declared
@@ -12,7 +12,7 @@ from .types import Keyword
 ConfigT = TypeVar("ConfigT")
 
 
-def read(config: Type[ConfigT], given: Mapping[str, str], who: str = "") -> ConfigT:
+def read(config: type[ConfigT], given: Mapping[str, str], who: str = "") -> ConfigT:
     """Convert what an operator wrote to the Config that declares these keywords. What is empty has its default.
 
     ConfigError names keyword and value, and what would be right. who: the beginning of its sentence; by default the service.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
+from typing import TYPE_CHECKING, Any
 
 from .errors import ApplyError, HaError, NotConverged, ObserveError
 from .guard import refuse_beyond
@@ -30,7 +30,7 @@ class Outcome:
 
     verb: Verb
     steps: Plan
-    notes: Tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
     actual: Any = field(default=None, compare=False, repr=False)
 
 
@@ -39,9 +39,9 @@ class Health:
     """A status, the warnings that explain it, and the facts. certificates: for the metrics."""
 
     status: Status
-    lines: Tuple[str, ...] = ()
+    lines: tuple[str, ...] = ()
     facts: Facts = ()
-    certificates: Tuple[Certificate, ...] = field(default=(), compare=False, repr=False)
+    certificates: tuple[Certificate, ...] = field(default=(), compare=False, repr=False)
 
     def public(self) -> dict[str, object]:
         """Return the fields that ``--format json`` prints."""
@@ -73,7 +73,7 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
     left = look(system, config, cluster, verb, host)
     steps = undone = _ours(left.steps)
     carry_out = one_by_one if system.execution.apply_all is None else _together
-    give_up: Optional[float] = None
+    give_up: float | None = None
     while undone:
         failure = carry_out(system, config, undone, host, report)
         if failure is not None:
@@ -92,9 +92,9 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
 
 def _step_by_step(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Verb, host: Host, report: Report) -> Outcome:
     """Check, act, and check again until nothing is left. It ends, because a step may come again only within its ``patience``."""
-    begun: Dict[Tuple[str, str], float] = {}
-    done: List[Step] = []
-    failure: Optional[HaError] = None
+    begun: dict[tuple[str, str], float] = {}
+    done: list[Step] = []
+    failure: HaError | None = None
 
     def begin(step: Step) -> None:
         begun.setdefault((step.do, step.on), host.monotonic())
@@ -141,9 +141,9 @@ def look(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Ver
     return Outcome(verb, plan, system.reporting.notes(actual, desired), actual)
 
 
-def one_by_one(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> Optional[HaError]:
+def one_by_one(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> HaError | None:
     """Do the steps in their order. After the first failure, which is the result, only those marked ``always``."""
-    failure: Optional[HaError] = None
+    failure: HaError | None = None
     for step in plan:
         if failure is not None and not step.always:
             continue
@@ -155,7 +155,7 @@ def one_by_one(system: System[Any, Any, Any], config: Any, plan: Plan, host: Hos
     return failure
 
 
-def _together(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> Optional[HaError]:
+def _together(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> HaError | None:
     assert system.execution.apply_all is not None
     for step in plan:
         report(step)

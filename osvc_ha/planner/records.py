@@ -13,7 +13,7 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import cached_property
-from typing import Any, Dict, Generic, Type, TypeVar, get_origin, get_type_hints
+from typing import Any, Generic, TypeVar, get_origin, get_type_hints
 
 from osvc_ha.planner.errors import ObserveError
 
@@ -39,7 +39,7 @@ class Format(Generic[R]):
     in_status: a status check reads it, which msgspec's import would slow by a sixth. Only the outer type of each field is checked then.
     """
 
-    def __init__(self, kind: Type[R], number: int, in_status: bool = False) -> None:
+    def __init__(self, kind: type[R], number: int, in_status: bool = False) -> None:
         self._kind = kind
         self._number = number
         self._check_value = _check_outer_type if in_status else _check_type
@@ -48,7 +48,7 @@ class Format(Generic[R]):
         """Return the record in a text."""
         return self.convert(parse_document(text, place), place)
 
-    def convert_named(self, documents: object, place: object) -> Dict[str, R]:
+    def convert_named(self, documents: object, place: object) -> dict[str, R]:
         """Return the records in a JSON object, by their names. Each has its number."""
         return {name: self.convert(document, place) for name, document in _require_object(documents, place).items()}
 
@@ -72,7 +72,7 @@ class Format(Generic[R]):
         fields = {name: getattr(record, name) for name in self._types}
         return json.dumps({**fields, FORMAT_KEY: self._number}, default=asdict)
 
-    def describe(self, record: R) -> Dict[str, Any]:
+    def describe(self, record: R) -> dict[str, Any]:
         """Return a record as parsed JSON, for a record or a message that contains it."""
         return dict(json.loads(self.dump(record)))
 
@@ -111,13 +111,13 @@ def _check_type(value: object, kind: Any) -> Any:
 def _check_outer_type(value: object, kind: Any) -> Any:
     """Return a value as it is, and a list as a tuple where the type is one. What an Optional or a nested record holds is not checked."""
     outer = get_origin(kind) or kind
-    in_json: Dict[Any, Any] = {str: str, int: int, bool: bool, float: (int, float), tuple: list, Sequence: list, Mapping: dict}
+    in_json: dict[Any, Any] = {str: str, int: int, bool: bool, float: (int, float), tuple: list, Sequence: list, Mapping: dict}
     if not isinstance(value, in_json.get(outer, object)):
         raise ValueError(f"Expected `{outer.__name__}`, got `{type(value).__name__}`")
     return tuple(value) if outer is tuple and isinstance(value, list) else value
 
 
-def _require_object(document: object, place: object) -> Dict[str, Any]:
+def _require_object(document: object, place: object) -> dict[str, Any]:
     if not isinstance(document, dict):
         raise DamagedRecord(place, "it is no JSON object")
     return document

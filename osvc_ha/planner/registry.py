@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any
 
 import osvc_ha.systems
 from osvc_ha.planner.errors import ConfigError
@@ -18,7 +18,7 @@ from osvc_ha.planner.types import Keyword, System
 SETTINGS = Path("/etc/osvc_ha/settings.yaml")
 
 
-def find_systems(part: str = "__init__") -> Tuple[str, ...]:
+def find_systems(part: str = "__init__") -> tuple[str, ...]:
     """Return the names of all systems whose folder has this part, sorted. None of them is imported."""
     folders = (folder for root in osvc_ha.systems.__path__ for folder in os.scandir(root))
     files = f"{part}.py", f"{part}/__init__.py"
@@ -36,7 +36,7 @@ def load_system(name: str) -> System[Any, Any, Any]:
     return found
 
 
-def load_keywords(name: str) -> Tuple[Keyword, ...]:
+def load_keywords(name: str) -> tuple[Keyword, ...]:
     """Return a system's keywords without importing its client, whose libraries agent 2.1's own Python may lack."""
     package = f"osvc_ha.systems.{name}"
     spec = None if package in sys.modules else importlib.util.find_spec(package)
@@ -44,7 +44,7 @@ def load_keywords(name: str) -> Tuple[Keyword, ...]:
         # An empty stand-in for the package, whose __init__ imports every part.
         sys.modules[package] = importlib.util.module_from_spec(spec)
         try:
-            keywords: Tuple[Keyword, ...] = getattr(importlib.import_module(f"{package}.config"), "KEYWORDS", ())
+            keywords: tuple[Keyword, ...] = getattr(importlib.import_module(f"{package}.config"), "KEYWORDS", ())
         finally:
             del sys.modules[package]
         if keywords:

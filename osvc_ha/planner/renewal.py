@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 from .types import Follows, Plan, Step
 
@@ -25,7 +25,7 @@ def renewal_steps(renewals: Iterable[Renewal], context: object) -> Plan:
     return tuple(Step("renew", renewal.server, f"{renewal.file} was renewed", needs=Follows.MEMBERSHIP, context=context) for renewal in fit)
 
 
-def renewal_notes(renewals: Iterable[Renewal]) -> Tuple[str, ...]:
+def renewal_notes(renewals: Iterable[Renewal]) -> tuple[str, ...]:
     """Return why each has not."""
     return tuple(
         f"{renewal.server} shows an older certificate: {renewal.file} {renewal.unfit or 'waits for the follower'}" for renewal in renewals

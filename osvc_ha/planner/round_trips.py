@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import FrozenSet, Optional
 
 FARTHEST = 0.5
 # Seconds. The keywords' own margins cover a round trip up to this.
@@ -37,13 +36,13 @@ def remark(step: int) -> str:
     return REMARK.format(step) if step else ""
 
 
-def noted_in(text: Optional[str]) -> int:
+def noted_in(text: str | None) -> int:
     """Return the step of a file."""
     found = _REMARK.search(text or "", 0, 1000)
     return int(found.group(1)) if found else 0
 
 
-def far_ones(nodes: Iterable[str], round_trips: Mapping[str, int]) -> FrozenSet[str]:
+def far_ones(nodes: Iterable[str], round_trips: Mapping[str, int]) -> frozenset[str]:
     """Return those of these nodes that are clearly farther away than the nearest of them.
 
     round_trips: milliseconds from the old leader's node.

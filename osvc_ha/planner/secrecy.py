@@ -10,7 +10,6 @@ import base64
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator
-from typing import Tuple
 from urllib.parse import quote, quote_plus
 
 HIDDEN = "<not shown>"
@@ -55,7 +54,7 @@ def private_keys(text: str) -> Iterator[str]:
     return (line for body in re.findall(_PRIVATE_KEY, text) for line in body.split() if len(line) >= LONG)
 
 
-def in_document(document: object, path: str = "") -> Iterator[Tuple[str, str]]:
+def in_document(document: object, path: str = "") -> Iterator[tuple[str, str]]:
     """Yield (dotted path, secret) for the secrets in parsed JSON or YAML."""
     if isinstance(document, dict):
         for key, value in document.items():

@@ -7,9 +7,9 @@ because every check of an application reads it.
 from __future__ import annotations
 
 import re
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
-Words = Tuple[str, ...]
+Words = tuple[str, ...]
 
 
 class Clients(NamedTuple):
@@ -28,7 +28,7 @@ class Clients(NamedTuple):
     database: str = ""
     database_keyword: str = ""
     query: str = ""
-    with_tls: Tuple[str, str] = ("", "")
+    with_tls: tuple[str, str] = ("", "")
     negotiates_tls: bool = False
     finds_members: bool = False
 
@@ -56,7 +56,7 @@ class Group(NamedTuple):
 
     template: str
     ports: Words
-    election: Tuple[int, int]
+    election: tuple[int, int]
     needs: Words = ()
     settings: str = ""
     waits_by_default: bool = False

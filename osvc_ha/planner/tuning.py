@@ -8,7 +8,7 @@ is a warning too, and it stays until the next start.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Dict, List, NamedTuple
+from typing import NamedTuple
 
 from .types import Follows, Plan, Step
 
@@ -78,7 +78,7 @@ def differences(members: Mapping[str, InForce], prefix: str, reported: Collectio
     for version in sorted({member.version for member in members.values()}):
         alike = {node: member.settings for node, member in members.items() if member.version == version}
         for name in sorted(set.intersection(*map(set, alike.values()))):
-            nodes: Dict[str, List[str]] = {}
+            nodes: dict[str, list[str]] = {}
             for node, settings in alike.items():
                 nodes.setdefault(settings[name], []).append(node)
             if len(nodes) > 1 and (prefix + name).lower() not in reported:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, IntEnum
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Protocol, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -72,7 +72,7 @@ class Step:
     do: str
     on: str
     why: str
-    args: Tuple[Tuple[str, str], ...] = ()
+    args: tuple[tuple[str, str], ...] = ()
     payload: str = field(default="", repr=False)
     always: bool = False
     needs: Follows = Follows.EVERYTHING
@@ -94,8 +94,8 @@ class Step:
         return {"do": self.do, "on": self.on, "why": self.why, "args": dict(self.args)}
 
 
-Plan = Tuple[Step, ...]
-Facts = Tuple[Tuple[str, str], ...]
+Plan = tuple[Step, ...]
+Facts = tuple[tuple[str, str], ...]
 
 
 @dataclass(frozen=True)
@@ -119,7 +119,7 @@ class Keyword:
     unit: str = ""
     least: int = 0
     most: int = 0
-    choices: Tuple[str, ...] = ()
+    choices: tuple[str, ...] = ()
     derived: bool = False
     required_with: str = ""
     read: Callable[[str, Mapping[str, Any]], Any] = lambda written, others: written
@@ -137,7 +137,7 @@ def no_guard(actual: object, desired: object, plan: Plan) -> None:
     """Accept every plan, for a system whose plans are never dangerous."""
 
 
-def no_notes(actual: object, desired: object) -> Tuple[str, ...]:
+def no_notes(actual: object, desired: object) -> tuple[str, ...]:
     """Return no warning."""
     return ()
 
@@ -163,7 +163,7 @@ class ProgramKeyword(NamedTuple):
     usual: str
     package: str = ""
     row: str = ""
-    oldest: Tuple[int, int] = (0, 0)
+    oldest: tuple[int, int] = (0, 0)
     option: str = "--version"
 
 
@@ -187,9 +187,9 @@ class Neighbours(Generic[ConfigT, ActualT]):
     """
 
     head: Callable[[ConfigT, Cluster, ActualT], str]
-    place: Callable[[ConfigT, Cluster, str], Tuple[str, int]]
-    unheard: Callable[[ConfigT, Cluster, str, Host], Tuple[int, int]]
-    elections: Optional[Callable[[ConfigT, Cluster, Host, str], str]] = None
+    place: Callable[[ConfigT, Cluster, str], tuple[str, int]]
+    unheard: Callable[[ConfigT, Cluster, str, Host], tuple[int, int]]
+    elections: Callable[[ConfigT, Cluster, Host, str], str] | None = None
     hangs_up: bool = False
 
 
@@ -199,9 +199,9 @@ class Requirements(NamedTuple):
     packages: the Python packages of its extra. programs, ports: the keywords that name its programs and its ports.
     """
 
-    packages: Tuple[str, ...] = ()
-    programs: Tuple[ProgramKeyword, ...] = ()
-    ports: Tuple[PortKeyword, ...] = ()
+    packages: tuple[str, ...] = ()
+    programs: tuple[ProgramKeyword, ...] = ()
+    ports: tuple[PortKeyword, ...] = ()
 
 
 class Execution(NamedTuple):
@@ -213,7 +213,7 @@ class Execution(NamedTuple):
     checked_in_node: the node process may read the state in one of its threads. run_in_node: it may run the verbs, too.
     """
 
-    apply_all: Optional[Callable[[Any, Plan, Host], None]] = None
+    apply_all: Callable[[Any, Plan, Host], None] | None = None
     stepwise: bool = False
     stops_alone: bool = False
     local: bool = False
@@ -230,12 +230,12 @@ class Reporting(NamedTuple):
     logs: gets only the Config, and names the logs outside of /run that the node process has to keep short.
     """
 
-    notes: Callable[[Any, Any], Tuple[str, ...]] = no_notes
+    notes: Callable[[Any, Any], tuple[str, ...]] = no_notes
     facts: Callable[[Any, Any], Facts] = no_facts
-    measures: Optional[Callable[[Any, Any], Measures]] = None
-    group: Optional[Callable[[Any, Any], Group]] = None
-    risks: Optional[Callable[[Any, Any], Tuple[str, ...]]] = None
-    logs: Optional[Callable[[Any], Tuple[Path, ...]]] = None
+    measures: Callable[[Any, Any], Measures] | None = None
+    group: Callable[[Any, Any], Group] | None = None
+    risks: Callable[[Any, Any], tuple[str, ...]] | None = None
+    logs: Callable[[Any], tuple[Path, ...]] | None = None
 
 
 class Failover(NamedTuple):
@@ -247,11 +247,11 @@ class Failover(NamedTuple):
     companions: makes the threads that act within milliseconds of an event, where the follower's loop would be too late.
     """
 
-    servers: Optional[Callable[[Any], Tuple[int, ...]]] = None
+    servers: Callable[[Any], tuple[int, ...]] | None = None
     takes_over: bool = False
     takeover_pause: Callable[[Any], float] = ten_seconds
-    neighbours: Optional[Neighbours[Any, Any]] = None
-    companions: Optional[Callable[[Host], Sequence[Companion]]] = None
+    neighbours: Neighbours[Any, Any] | None = None
+    companions: Callable[[Host], Sequence[Companion]] | None = None
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -266,7 +266,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
 
     name: str
     follows: Follows
-    keywords: Tuple[Keyword, ...]
+    keywords: tuple[Keyword, ...]
     parse: Callable[[Mapping[str, str]], ConfigT]
     observe: Callable[[ConfigT, Cluster, Host], ActualT]
     desired: Callable[[ConfigT, Cluster, Verb], DesiredT]

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import Any, NamedTuple, Tuple, Union
+from typing import Any, NamedTuple
 
 from .errors import ConfigError, Unfit
 
@@ -64,7 +64,7 @@ def address(text: str) -> str:
     """Return an IP address in its shortest spelling, without brackets; an IPv4 address inside an IPv6 one is that IPv4 address."""
     word = text.strip()
     try:
-        found: Union[IPv4Address, IPv6Address] = ip_address(word[1:-1] if word.startswith("[") and word.endswith("]") else word)
+        found: IPv4Address | IPv6Address = ip_address(word[1:-1] if word.startswith("[") and word.endswith("]") else word)
     except ValueError as error:
         raise Unfit("is not an IP address") from error
     return str(getattr(found, "ipv4_mapped", None) or found)
@@ -105,7 +105,7 @@ def _spelled(text: str) -> str:
         return text
 
 
-def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
+def endpoint(text: str, port: int = 0) -> tuple[str, int]:
     """Parse ``host:port``, an IPv6 address in brackets when a port follows.
 
     port: the one that is meant when none is written; 0: it has to be.

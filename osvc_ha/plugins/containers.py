@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from signal import Signals
-from typing import Optional, Protocol, Tuple
+from typing import Protocol
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import find_image, translate_reference
@@ -59,7 +59,7 @@ class InImage(Protocol):
         """A number."""
 
     @property
-    def run_args(self) -> Tuple[str, ...]:
+    def run_args(self) -> tuple[str, ...]:
         """For the server's container."""
 
 
@@ -68,7 +68,7 @@ def name_container(config: InImage, part: str) -> str:
     return f"osvc_ha.{short_name(config.path)}.{part}.{hashlib.sha256(config.directory.encode()).hexdigest()[:6]}"
 
 
-def confine_account(config: InImage) -> Tuple[str, ...]:
+def confine_account(config: InImage) -> tuple[str, ...]:
     """Return the options that every container of a member has."""
     return f"--user={config.user}:{config.user}", *CONFINED
 
@@ -128,7 +128,7 @@ class ContainerStart(Start):
         return Ended(f"{self._program} ended during its start: {how}{self.logs.last_words()}")
 
 
-def find_engine_trouble(engine: str, host: Host) -> Optional[str]:
+def find_engine_trouble(engine: str, host: Host) -> str | None:
     """Return why an engine does not answer; None if it does."""
     try:
         open_engine(engine, host, SECONDS).ping()
@@ -166,14 +166,14 @@ def forget_container(config: InImage, part: str, host: Host) -> None:
         host.remove(_locate_note(config, part))
 
 
-def ask_version(engine: str, image: str, program: str, options: Sequence[str], host: Host) -> Tuple[Completed, str]:
+def ask_version(engine: str, image: str, program: str, options: Sequence[str], host: Host) -> tuple[Completed, str]:
     """Run a program of an image with --version. Return the result, and its words for an error. options: what confines the container."""
     own = translate_reference(engine, image, host)
     done = open_engine(engine, host, SECONDS).run_isolated(own, options, [program, "--version"])
     return done, done.words.partition("\n")[0] if done.code <= 128 else how_it_ended(done.code, host)
 
 
-def read_version(config: InImage, program: str, host: Host) -> Tuple[int, ...]:
+def read_version(config: InImage, program: str, host: Host) -> tuple[int, ...]:
     """Return the major and minor version of a program in the image. ConfigError if it does not run."""
     done, words = ask_version(config.engine, config.image, program, confine_account(config), host)
     if done.code or not (found := re.search(r"\bv=?(\d+)\.(\d+)", done.out)):

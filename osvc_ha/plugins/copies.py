@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import ContextManager, NamedTuple, Optional, TextIO, Tuple
+from typing import NamedTuple, TextIO
 
 from osvc_ha.host import Host
 from osvc_ha.planner.registry import load_part
@@ -22,10 +23,10 @@ class Copies(NamedTuple):
 
     receive: Callable[[TextIO, Callable[[str], None], Host], None]
     try_sending: Callable[[str, str, Host], str]
-    read_age: Callable[[str, str, str, Host], Optional[float]]
+    read_age: Callable[[str, str, str, Host], float | None]
     locate_report: Callable[[str, str], Path]
-    lend_snapshots: Callable[[str, str, Sequence[str], Host], ContextManager[None]]
-    abandon_snapshots: Callable[[str, str, str, Host], Tuple[str, ...]]
+    lend_snapshots: Callable[[str, str, Sequence[str], Host], AbstractContextManager[None]]
+    abandon_snapshots: Callable[[str, str, str, Host], tuple[str, ...]]
 
 
 def load_copies() -> Copies:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol, Tuple, Type
+from typing import Any, NamedTuple, Protocol
 
 from osvc_ha.host import Host
 from osvc_ha.planner.registry import load_part
@@ -15,7 +15,7 @@ SCRATCH = "osvc_ha_drill"
 SHORT = 1.0
 LONG = 10.0
 # The time, the stage and the text of an event. A system without a leader yields them from `list_entries` in its timeline.py.
-Entry = Tuple[float, str, str]
+Entry = tuple[float, str, str]
 STARTED = "started"
 
 
@@ -46,10 +46,10 @@ class Drill(NamedTuple):
     """
 
     store: Callable[[Any, str, int, float, Host], DrillClient]
-    errors: Tuple[Type[Exception], ...]
+    errors: tuple[type[Exception], ...]
     log: Callable[[Any], Path]
     stages: Mapping[str, str]
-    parse: Callable[[str], Tuple[float, str]]
+    parse: Callable[[str], tuple[float, str]]
 
 
 def load_drill(system: str) -> Drill:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass
 from enum import Enum
-from typing import Tuple
 
 from osvc_ha.cluster.agent_words import Words, spell_words
 
@@ -32,7 +31,7 @@ class Change:
     text: str = ""
     shared: bool = False
     tries: int = 1
-    om: Tuple[Words, ...] = ()
+    om: tuple[Words, ...] = ()
     pause: int = 0
 
     def __str__(self) -> str:
@@ -52,7 +51,7 @@ class Finding:
     verdict: Verdict
     found: str
     fix: str = ""
-    changes: Tuple[Change, ...] = ()
+    changes: tuple[Change, ...] = ()
 
 
 def ok(found: str) -> Finding:

@@ -10,7 +10,6 @@ import signal
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Optional
 
 from osvc_ha.machine.dialogues import Dialogue, await_word, send_note
 from osvc_ha.planner.errors import UnsafePlan
@@ -19,7 +18,7 @@ from osvc_ha.plugins.target import Target
 END_SECONDS = 15.0
 
 
-def hold_change(target: Target, seconds: int, make: Callable[[ExitStack], None], tidy: Optional[Callable[[], bool]] = None) -> None:
+def hold_change(target: Target, seconds: int, make: Callable[[ExitStack], None], tidy: Callable[[], bool] | None = None) -> None:
     """Be that process. make: makes the change, and registers how it is undone. tidy: is repeated at the end until it succeeds."""
     node = target.route.local
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):

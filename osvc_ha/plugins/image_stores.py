@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources import images
@@ -37,19 +37,19 @@ class ImageStore(NamedTuple):
         """The node's name."""
         return self.peer.node
 
-    def find_image(self, reference: str) -> Optional[Image]:
+    def find_image(self, reference: str) -> Image | None:
         """Return the image that a name or an id means there; None if the node lacks it, or cannot be reached."""
         with _skipping_lost_node():
             return self.peer.ask(_find_image, self.engine, reference)
         return None
 
-    def list_images(self) -> List[Image]:
+    def list_images(self) -> list[Image]:
         """Return all images, also those without a name; none if the node cannot be reached."""
         with _skipping_lost_node():
             return self.peer.ask(_list_images, self.engine)
         return []
 
-    def list_running(self) -> List[Running]:
+    def list_running(self) -> list[Running]:
         """Return the running containers; none if the node cannot be reached."""
         with _skipping_lost_node():
             return self.peer.ask(_list_running, self.engine)
@@ -83,24 +83,24 @@ def _skipping_lost_node() -> Iterator[None]:
     """Ignore a node or an engine that is down. One of another release may have the image, and a caller would take a wrong one."""
     try:
         yield
-    except (OtherRelease, Overdue):
+    except OtherRelease, Overdue:
         raise
-    except (Unreached, EngineError):
+    except Unreached, EngineError:
         return
 
 
 @answerable
-def _find_image(host: Host, engine: str, reference: str) -> Optional[Image]:
+def _find_image(host: Host, engine: str, reference: str) -> Image | None:
     return images.find_image(engine, reference, host)
 
 
 @answerable
-def _list_images(host: Host, engine: str) -> List[Image]:
+def _list_images(host: Host, engine: str) -> list[Image]:
     return open_engine(engine, host, SECONDS).list_images()
 
 
 @answerable
-def _list_running(host: Host, engine: str) -> List[Running]:
+def _list_running(host: Host, engine: str) -> list[Running]:
     containers = open_engine(engine, host, SECONDS).list_containers()
     return [Running(container.name, container.image, container.image_id) for container in containers if container.is_running]
 
@@ -126,7 +126,7 @@ def _remove_image(host: Host, engine: str, reference: str) -> None:
 
 
 @answerable
-def _note_ids(host: Host, ids: List[str]) -> None:
+def _note_ids(host: Host, ids: list[str]) -> None:
     images.note_ids(ids, host)
 
 

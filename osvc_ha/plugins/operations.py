@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Protocol
+from typing import Any, NamedTuple, Protocol
 
 import click
 
@@ -41,7 +41,7 @@ class Action(NamedTuple):
 
     here: Callable[..., Result]
     parameters: Sequence[click.Parameter] = ()
-    across: Optional[Callable[..., Result]] = None
+    across: Callable[..., Result] | None = None
 
 
 class Operations(NamedTuple):
@@ -53,11 +53,11 @@ class Operations(NamedTuple):
     logins: in place of ``rotation``, for a system that makes its own passwords: the whole rotation.
     """
 
-    switchover: Optional[Callable[[Any, Any, str], Plan]] = None
-    rotation: Optional[Mapping[str, Callable[[Any, str, Host], None]]] = None
-    restore: Optional[Action] = None
-    upgrade: Optional[Action] = None
-    logins: Optional[Callable[..., Result]] = None
+    switchover: Callable[[Any, Any, str], Plan] | None = None
+    rotation: Mapping[str, Callable[[Any, str, Host], None]] | None = None
+    restore: Action | None = None
+    upgrade: Action | None = None
+    logins: Callable[..., Result] | None = None
 
 
 def operations_of(system: str) -> Operations:
@@ -66,12 +66,12 @@ def operations_of(system: str) -> Operations:
     return found
 
 
-def offering(operation: str) -> Dict[str, Any]:
+def offering(operation: str) -> dict[str, Any]:
     """Return this field of every system that has it."""
     return {system: found for system in find_systems(PART) if (found := getattr(operations_of(system), operation))}
 
 
-def refuse_pipe(name: str, file: Optional[Path]) -> Optional[Path]:
+def refuse_pipe(name: str, file: Path | None) -> Path | None:
     """Return a file that has to be read more than once. ConfigError for a pipe."""
     if file is not None and file.is_fifo():
         raise ConfigError(f"{name} {file}: is a pipe, and this command reads it more than once; save it to a file, and name that file")
@@ -82,7 +82,7 @@ def refuse_pipe(name: str, file: Optional[Path]) -> Optional[Path]:
 FILE = click.Argument(["file"], type=click.Path(path_type=Path), required=False, callback=lambda _, __, file: refuse_pipe("FILE", file))
 
 
-def existing(file: Optional[Path]) -> Path:
+def existing(file: Path | None) -> Path:
     """Return the backup file. ConfigError when there is none."""
     if file is None or not file.is_file():
         raise ConfigError(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import address_of, is_address, is_loopback, is_unspecified
 from osvc_ha.cluster.types import Cluster
@@ -24,12 +24,12 @@ class Question(NamedTuple):
     node: str
     address: str
     port: int
-    tls: Optional[str] = None
-    url: Optional[Tuple[str, str]] = None
+    tls: str | None = None
+    url: tuple[str, str] | None = None
     greeting: bytes = b""
 
 
-def list_asked_nodes(cluster: Cluster) -> List[str]:
+def list_asked_nodes(cluster: Cluster) -> list[str]:
     """Return the nodes that have to answer. A drained one need not."""
     return [node for node in cluster.alive() if not cluster.node(node).frozen]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 from functools import partial
-from typing import List
 
 from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.host import Host
@@ -16,7 +15,7 @@ from osvc_ha.plugins.target import OM_SECONDS, Target, Whereabouts
 from osvc_ha.plugins.terminal.targets import open_target
 
 
-def order_nodes(target: Target) -> List[str]:
+def order_nodes(target: Target) -> list[str]:
     """The leader comes last: a newer replica can follow an older leader, but not always the other way round."""
     service = target.read().object(target.path)
     if service.topology != "flex":

@@ -6,8 +6,9 @@ Both end with the files that the project's own container would have, so `docker 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import Any, ContextManager, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -28,7 +29,7 @@ class Saver(Protocol):
         Files may change or disappear meanwhile. excluded: paths below the folder, in which * stands for a part of a name.
         """
 
-    def moment(self) -> ContextManager[None]:
+    def moment(self) -> AbstractContextManager[None]:
         """Wait until the application is paused, and keep it paused during the context. Call this exactly once.
 
         The saved data has to have each write that was acknowledged before, and none that begins after the context.

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any, Dict
+from typing import Any
+
+lazy import yaml
 
 from osvc_ha.host import Host
 from osvc_ha.planner import yaml_checks
 from osvc_ha.planner.errors import ConfigError, Unfit
 
 
-def read_sections(keyword: str, file: str, form: str, host: Host) -> Dict[str, Any]:
+def read_sections(keyword: str, file: str, form: str, host: Host) -> dict[str, Any]:
     """Return the file as JSON would hold it. form: the server's own file, for a refusal. ConfigError for a mistake."""
-    # Not at the top, because most status checks need no YAML.
-    import yaml
-
     who = f"{keyword}={file}"
     text = host.read(Path(file))
     if text is None:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.labels import discover
@@ -19,8 +19,8 @@ from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
 
-Endpoint = Tuple[str, int]
-Resource = Tuple[System[Any, Any, Any], Any]
+Endpoint = tuple[str, int]
+Resource = tuple[System[Any, Any, Any], Any]
 STEP_SECONDS = 120.0
 OM_SECONDS = 660.0
 
@@ -28,8 +28,8 @@ OM_SECONDS = 660.0
 class Origin(NamedTuple):
     """Holds the options by which a command reads the cluster and its keywords from files. They describe the node where they were typed."""
 
-    settings: Optional[Path] = None
-    snapshot: Optional[Path] = None
+    settings: Path | None = None
+    snapshot: Path | None = None
     node: str = ""
 
 
@@ -48,7 +48,7 @@ class Whereabouts(NamedTuple):
     path: str
     part: str
     node: str
-    origin: Optional[Origin]
+    origin: Origin | None
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class Target:
     """
 
     path: str
-    system: Optional[System[Any, Any, Any]]
+    system: System[Any, Any, Any] | None
     config: Any
     read: Callable[[], Cluster]
     recorded: bool
@@ -80,7 +80,7 @@ class Target:
         origin = self.route.origin if self.reach(node).is_local else None
         return Whereabouts(self.path, self.route.part, node, origin)
 
-    def living(self) -> List[str]:
+    def living(self) -> list[str]:
         """List the service's nodes that are alive, this node first."""
         cluster = self.read()
         return sorted(
@@ -94,7 +94,7 @@ class Target:
             raise UnsafePlan(f"{self.path} is degraded: {lacks}; fix that first")
         return leader
 
-    def state(self) -> Tuple[str, str]:
+    def state(self) -> tuple[str, str]:
         """Return the leader's node, else the first that runs the service; and why it might not survive a fault now, "" when it would."""
         try:
             cluster = self.read()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine, open_engine_for_command
 from osvc_ha.agents.orders import Orders
@@ -52,10 +52,10 @@ class Listed(NamedTuple):
 
 
 # A container's name -> its description. None: the engine does not answer.
-Listing = Optional[Dict[str, Listed]]
+Listing = dict[str, Listed] | None
 
 
-def list_containers(service: Object) -> List[Container]:
+def list_containers(service: Object) -> list[Container]:
     """Return the containers that the agent starts, in their order."""
     own = (rid for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable"))
     return [Container(rid, filled(service.config[rid].get("type", DOCKER), service), name_container(service, rid)) for rid in sorted(own)]
@@ -66,12 +66,12 @@ def find_store_system(service: Object) -> str:
     return next((name for name in list_resources(service.config).values() if name in find_systems("backup")), "")
 
 
-def list_nodes(service: Object, cluster: Cluster) -> List[str]:
+def list_nodes(service: Object, cluster: Cluster) -> list[str]:
     """Return the living nodes that run a service."""
     return [node for node in service.placed() if cluster.node(node).alive]
 
 
-def find_container_on(node: str, engine: str, name: str, orders: Orders) -> Optional[ContainerDetails]:
+def find_container_on(node: str, engine: str, name: str, orders: Orders) -> ContainerDetails | None:
     """Return a container of a node; None if there is none, or the node or its engine does not answer."""
     try:
         return orders.reach(node).ask(_find_container, engine, name)
@@ -82,23 +82,23 @@ def find_container_on(node: str, engine: str, name: str, orders: Orders) -> Opti
 
 
 @answerable
-def _find_container(host: Host, engine: str, name: str) -> Optional[ContainerDetails]:
+def _find_container(host: Host, engine: str, name: str) -> ContainerDetails | None:
     return open_engine(engine, host).find_container(name)
 
 
 @answerable
-def start_containers(host: Host, names: List[str], seconds: float) -> None:
+def start_containers(host: Host, names: list[str], seconds: float) -> None:
     """Start containers of Docker."""
     Docker(host, seconds).start_containers(*names)
 
 
 @answerable
-def stop_containers(host: Host, names: List[str], seconds: float) -> None:
+def stop_containers(host: Host, names: list[str], seconds: float) -> None:
     """Stop containers of Docker."""
     Docker(host, seconds).stop_containers(*names)
 
 
-def list_rows(paths: Sequence[str], orders: Orders, only_to_show: bool = False) -> List[Row]:
+def list_rows(paths: Sequence[str], orders: Orders, only_to_show: bool = False) -> list[Row]:
     """Ask the engines of the nodes that run these services. only_to_show: a node of another release is no error, but UNKNOWN."""
     cluster = orders.read()
     services = [cluster.object(path) for path in paths]
@@ -122,7 +122,7 @@ def _ask_engine(node: str, engine: str, orders: Orders, only_to_show: bool) -> L
 
 
 @answerable
-def _list_own_containers(host: Host, engine: str) -> Dict[str, Listed]:
+def _list_own_containers(host: Host, engine: str) -> dict[str, Listed]:
     containers = open_engine_for_command(engine, host, ASK_SECONDS).list_containers()
     return {container.name: summarise_container(container) for container in containers}
 
@@ -135,7 +135,7 @@ def summarise_container(container: ContainerDetails) -> Listed:
     return Listed(image, (container.health or "running") if container.is_running else container.status)
 
 
-def _list_own_rows(service: Object, cluster: Cluster, listed: Dict[Tuple[str, str], Listing]) -> Iterator[Row]:
+def _list_own_rows(service: Object, cluster: Cluster, listed: dict[tuple[str, str], Listing]) -> Iterator[Row]:
     nodes = list_nodes(service, cluster)
     for container in list_containers(service):
         wanted = filled(service.config[container.rid].get("image", ""), service)

@@ -11,7 +11,7 @@ from calendar import timegm
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.cluster.our_resources import read_config
@@ -68,8 +68,8 @@ class Reader:
         self._containers = [container for service in services for container in list_containers(service)]
         self._stores = [(service, system) for service in services if (system := find_store_system(service))]
         # Container -> the time of its last line; file -> how much of it is read.
-        self._last: Dict[str, int] = {}
-        self._sizes: Dict[Path, int] = {}
+        self._last: dict[str, int] = {}
+        self._sizes: dict[Path, int] = {}
 
     def read_past(self) -> Iterator[Line]:
         """Yield what has been written so far."""
@@ -87,7 +87,7 @@ class Reader:
 
     def follow(self, emit: Callable[[Line], None], ended: threading.Event) -> None:
         """Pass on each new line, also of a container that starts here later."""
-        readers: Dict[str, Tuple[object, subprocess.Popen[str]]] = {}
+        readers: dict[str, tuple[object, subprocess.Popen[str]]] = {}
         try:
             while not ended.wait(EVERY):
                 for container in self._containers:
@@ -102,7 +102,7 @@ class Reader:
             for _, reader in readers.values():
                 reader.kill()
 
-    def _find_docker_root(self) -> Optional[str]:
+    def _find_docker_root(self) -> str | None:
         with suppress(HaError):
             if any(container.engine == DOCKER for container in self._containers):
                 return open_engine_for_command(DOCKER, self._host, SECONDS).read_setup().root
@@ -111,7 +111,7 @@ class Reader:
     def _open_engine(self, container: Container) -> Engine:
         return open_engine_for_command(container.engine, self._host, SECONDS)
 
-    def _ask_engine(self, container: Container) -> List[Line]:
+    def _ask_engine(self, container: Container) -> list[Line]:
         try:
             printed = self._open_engine(container).read_log(container.name, self._tail or 1, timestamps=True)
         except EngineError as error:
@@ -158,7 +158,7 @@ class Reader:
                     time = file.lstat().st_mtime_ns
                     yield from (Line(time, f"{service.name}/{file.name}", text) for text in lines)
 
-    def _read_end(self, root: Path, name: str) -> List[str]:
+    def _read_end(self, root: Path, name: str) -> list[str]:
         """Return the whole lines that a file has gained. A container may have put a link in its place."""
         with suppress(OSError), open_entry(root, name) as descriptor:
             size = os.fstat(descriptor).st_size

@@ -7,7 +7,7 @@ import json
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, Optional, Tuple, TypeVar
+from typing import NamedTuple
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
@@ -20,7 +20,6 @@ OF_DEPLOYS = "osvc-ha-project"
 OF_BACKUPS = "osvc-ha-backup"
 DEPLOYED = "deployed"
 BEFORE = "deployed-before"
-R = TypeVar("R")
 
 
 @dataclass(frozen=True, order=True)
@@ -40,7 +39,7 @@ class Place:
     system: str = ""
     image: str = ""
     owner: str = ""
-    parts: Tuple[str, ...] = ()
+    parts: tuple[str, ...] = ()
     node: str = ""
 
     @property
@@ -73,7 +72,7 @@ class Record(NamedTuple):
     folder: str
     compose_files: Sequence[str]
     profiles: Sequence[str]
-    files: Mapping[str, Tuple[str, int, str]]
+    files: Mapping[str, tuple[str, int, str]]
     containers: Sequence[str]
     places: Sequence[Place]
     images: Sequence[Image]
@@ -111,13 +110,13 @@ def read_document(project: str, name: str, key: str, host: Host) -> object:
     return parse_document(text, name_key(project, name, key))
 
 
-def find_stored(form: Format[R], project: str, name: str, key: str, host: Host) -> Optional[R]:
+def find_stored[R](form: Format[R], project: str, name: str, key: str, host: Host) -> R | None:
     """Return the record in a key; None if there is none."""
     document = read_document(project, name, key, host)
     return None if document is None else form.convert(document, name_key(project, name, key))
 
 
-def find_number(project: str, name: str, key: str, host: Host) -> Optional[float]:
+def find_number(project: str, name: str, key: str, host: Host) -> float | None:
     """Return the number in a key; None if there is none."""
     number = read_document(project, name, key, host)
     if number is None or isinstance(number, (int, float)):
@@ -130,12 +129,12 @@ def store_values(project: str, name: str, values: Mapping[str, object], orders: 
     orders.quietly().store(locate_object(project, name), {key: encode_value(value) for key, value in values.items()})
 
 
-def find_record(project: str, host: Host, key: str = DEPLOYED) -> Optional[Record]:
+def find_record(project: str, host: Host, key: str = DEPLOYED) -> Record | None:
     """Return the record of the last deploy, or of the one BEFORE it; None if the cluster has none."""
     return find_stored(RECORD_FORMAT, project, OF_DEPLOYS, key, host)
 
 
-def store_records(project: str, deployed: Record, before: Optional[Record], orders: Orders) -> None:
+def store_records(project: str, deployed: Record, before: Record | None, orders: Orders) -> None:
     """Store the record of a deploy. before: the one that a rollback returns to."""
     values = {DEPLOYED: RECORD_FORMAT.describe(deployed)}
     if before is not None:

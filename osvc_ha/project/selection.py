@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
-from typing import Dict, List, NamedTuple, Set
+from typing import NamedTuple
 
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.projects import is_project, read_namespace, select_services
@@ -26,7 +26,7 @@ class Named(NamedTuple):
     container: str = ""
 
 
-def list_named(project: str, cluster: Cluster) -> Dict[str, Named]:
+def list_named(project: str, cluster: Cluster) -> dict[str, Named]:
     """Return the containers and the stores of a project, by their names."""
     known = {}
     for service in map(cluster.object, select_services(project, cluster)):
@@ -44,7 +44,7 @@ def runs_server(service: Object) -> bool:
     return bool(list_containers(service) or find_store_system(service))
 
 
-def select_named(word: str, names: Sequence[str], cluster: Cluster) -> List[Named]:
+def select_named(word: str, names: Sequence[str], cluster: Cluster) -> list[Named]:
     """Return what PROJECT [CONTAINER]... or SERVICE means. ConfigError for an unknown name."""
     paths = select_services(word, cluster)
     if not is_project(word, cluster):
@@ -57,7 +57,7 @@ def select_named(word: str, names: Sequence[str], cluster: Cluster) -> List[Name
     return [_find_named(word, name, known) for name in dict.fromkeys(names)]
 
 
-def _find_named(project: str, name: str, known: Dict[str, Named]) -> Named:
+def _find_named(project: str, name: str, known: dict[str, Named]) -> Named:
     # A store is known by its service, and the agents allow fewer names than Compose.
     found = known.get(name) or known.get(make_allowed_name(name))
     if found is None:
@@ -65,7 +65,7 @@ def _find_named(project: str, name: str, known: Dict[str, Named]) -> Named:
     return found
 
 
-def list_services(named: Sequence[Named]) -> List[str]:
+def list_services(named: Sequence[Named]) -> list[str]:
     """Return each service once."""
     return sorted({one.service for one in named})
 
@@ -80,7 +80,7 @@ def _strip_project(container: str) -> str:
     return container.partition(".")[2] or container
 
 
-def list_unnamed(named: Sequence[Named], cluster: Cluster) -> List[str]:
+def list_unnamed(named: Sequence[Named], cluster: Cluster) -> list[str]:
     """Return the containers that are not named, and share a service with one that is. By their names in the engine."""
     partly = (path for path in list_services(named) if Named(path) not in named)
     containers = (Named(path, one.name) for path in partly for one in list_containers(cluster.object(path)))
@@ -94,7 +94,7 @@ def refuse_part(named: Sequence[Named], cluster: Cluster) -> None:
         raise UnsafePlan(f"{others} would stop too, because the containers of one service stop together; add that to the names")
 
 
-def list_awaited(service: Object) -> Set[str]:
+def list_awaited(service: Object) -> set[str]:
     """Return the services for which a service's start waits, and the stores to which it is bound."""
     triggers = " ".join(keys.get("blocking_pre_start", "") for keys in service.config.values())
     stores = (f"{read_namespace(service.path)}/svc/{name}" for name in AWAITED_STORE.findall(triggers))
@@ -102,7 +102,7 @@ def list_awaited(service: Object) -> Set[str]:
     return {*AWAITED.findall(triggers), *stores, *(binding.store for binding in bindings)}
 
 
-def add_awaited(paths: Collection[str], cluster: Cluster) -> List[str]:
+def add_awaited(paths: Collection[str], cluster: Cluster) -> list[str]:
     """Return these services with all that they wait for, as `docker compose start` does."""
     found = set[str]()
     waiting = set(paths)
@@ -113,7 +113,7 @@ def add_awaited(paths: Collection[str], cluster: Cluster) -> List[str]:
     return sorted(found)
 
 
-def sort_into_waves(paths: Collection[str], cluster: Cluster) -> List[List[str]]:
+def sort_into_waves(paths: Collection[str], cluster: Cluster) -> list[list[str]]:
     """Return groups of services that can start at once, each after those that it waits for. Any container may use any store."""
     stores = sorted(path for path in paths if find_store_system(cluster.object(path)))
     waves = [stores] if stores else []

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Callable, Iterator
-from typing import Optional
 
 import pytest
 
@@ -57,7 +56,7 @@ class Bench:
     """Room for one cluster: the machine has few cores, and agents that come late give up."""
 
     def __init__(self) -> None:
-        self.lab: Optional[Lab] = None
+        self.lab: Lab | None = None
         self._of = ""
 
     def take(self, of: str, make: Callable[[], Lab], *steps: Callable[[Lab], object]) -> Lab:

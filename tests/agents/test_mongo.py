@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 
@@ -36,7 +36,7 @@ class NamedRun(OutsideRun):
         self.nodes = dict(machines.addresses)
 
     def start(
-        self, name: str, argv: Sequence[str], *, env: Optional[Mapping[str, str]] = None, pidfile: Optional[Path] = None, held: bool = False
+        self, name: str, argv: Sequence[str], *, env: Mapping[str, str] | None = None, pidfile: Path | None = None, held: bool = False
     ) -> Process:
         """As in any run."""
         return super().start(name, self.named(argv), env=env, pidfile=pidfile, held=held)

@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import Tuple
 
 from agent_stage import INGRESS, LSNR, Agent, agents, cpu_seconds, daemon_of, follower_of, inside, server_states
 from stage import Say
@@ -90,7 +89,7 @@ def measure(runs: int, say: Say) -> list[Case]:
     return []
 
 
-def _case(found: dict[int, list[Tuple[float, ...]]], count: int, number: int) -> Case:
+def _case(found: dict[int, list[tuple[float, ...]]], count: int, number: int) -> Case:
     words = WORDS[number][0]
     bounded = number == 0 and count != COUNTS[0]
     return replace(CASES[(count, words)], runs=found[count][number], baseline=found[COUNTS[0]][number] if bounded else ())
@@ -104,7 +103,7 @@ class Process:
     pid: int
 
 
-def _of(agent: Agent, count: int, runs: int, say: Say) -> list[Tuple[float, ...]]:
+def _of(agent: Agent, count: int, runs: int, say: Say) -> list[tuple[float, ...]]:
     """The figures of WORDS, each with a run for each node."""
     with _cluster(agent, count) as lab:
         followers = [Process(name, follower_of(lab, name)) for name in lab.names]
@@ -128,11 +127,11 @@ def _of(agent: Agent, count: int, runs: int, say: Say) -> list[Tuple[float, ...]
     return figures
 
 
-def _spent(lab: Lab, processes: Tuple[Process, ...]) -> dict[Process, float]:
+def _spent(lab: Lab, processes: tuple[Process, ...]) -> dict[Process, float]:
     return {one: cpu_seconds(lab, one.node, one.pid) for one in processes}
 
 
-def _shares(lab: Lab, processes: Tuple[Process, ...], seconds: float) -> dict[Process, float]:
+def _shares(lab: Lab, processes: tuple[Process, ...], seconds: float) -> dict[Process, float]:
     """Of a core, while nothing happens."""
     before, began = _spent(lab, processes), time.monotonic()
     # The figure is per time: there is no condition to wait for.

@@ -13,7 +13,7 @@ import threading
 import time
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from stage import Say
 
@@ -117,7 +117,7 @@ def _bare(server: Any, number: int) -> float:
     return took
 
 
-def _until(server: Any, name: str, address: str, began: float) -> Optional[float]:
+def _until(server: Any, name: str, address: str, began: float) -> float | None:
     while time.perf_counter() - began < SECONDS:
         if server.ask(name, "A") == [address]:
             return time.perf_counter() - began

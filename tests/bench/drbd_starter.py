@@ -14,7 +14,6 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.resource import Resource
 from osvc_ha.agents.sources.surroundings import load_cluster
@@ -36,7 +35,7 @@ class Watched(Host):
         self.primary = 0.0
         self.programs = 0
 
-    def run(self, argv: Sequence[str], seconds: float = RUN_SECONDS, text: str = "", env: Optional[Mapping[str, str]] = None) -> Completed:
+    def run(self, argv: Sequence[str], seconds: float = RUN_SECONDS, text: str = "", env: Mapping[str, str] | None = None) -> Completed:
         """As any Host."""
         began = time.monotonic()
         try:

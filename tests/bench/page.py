@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.lab.report import Case, Entry
 
@@ -158,7 +158,7 @@ def _surroundings() -> Iterator[str]:
             yield f"{name} {version}"
 
 
-def _version(program: str, option: str) -> Optional[str]:
+def _version(program: str, option: str) -> str | None:
     if not shutil.which(program):
         return None
     found = re.search(r"\d+\.\d+\.\d+", subprocess.run([program, option], capture_output=True, text=True, check=False).stdout)

@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 from types import TracebackType
-from typing import Optional
 
 from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.planner.errors import ApplyError
@@ -52,7 +51,7 @@ class Promotions(threading.Thread):
         self.start()
         return self
 
-    def __exit__(self, kind: Optional[type[BaseException]], error: Optional[BaseException], trace: Optional[TracebackType]) -> None:
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         os.close(self._hang_up)
         self.join(SECONDS)
         os.close(self._hung_up)

@@ -14,7 +14,6 @@ import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from types import ModuleType
-from typing import Optional
 
 import agent_cost
 import agent_drbd
@@ -186,7 +185,7 @@ def _wanted(cases: Iterable[Case], short: bool) -> list[Case]:
     return [case for case in cases if not short or case.name in headline.NAMES]
 
 
-def _measure(name: str, runs: Optional[int], short: bool) -> Optional[list[Case]]:
+def _measure(name: str, runs: int | None, short: bool) -> list[Case] | None:
     """The cases of one bench; None, with the reason said, when a run of it came to no end: nothing is tried twice.
 
     short: only the README's figures.

@@ -7,7 +7,6 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Optional
 
 from osvc_ha.admin.drill.ledger import Ledger, find_lost_writes
 from osvc_ha.lab.load import Client, collect, start_client, survivors, wait_flowing
@@ -30,9 +29,7 @@ CALM_SECONDS = 1.0
 
 
 @contextlib.contextmanager
-def cluster(
-    say: Say, haproxy: Optional[Mapping[str, str]] = None, first: str = "", redis: Optional[Mapping[str, str]] = None
-) -> Iterator[Lab]:
+def cluster(say: Say, haproxy: Mapping[str, str] | None = None, first: str = "", redis: Mapping[str, str] | None = None) -> Iterator[Lab]:
     """Three nodes with redis-server, Sentinel, HAProxy and a watcher, past the readiness gate. Everything ends with the context.
 
     haproxy, redis: keywords. first: the node to start alone, so that the master is there.
@@ -71,7 +68,7 @@ class Seen:
         """Failed operations of the client that had most."""
         return max(len(each.failed) for each in self.ledgers)
 
-    def outage(self, persistent: Optional[bool] = None) -> float:
+    def outage(self, persistent: bool | None = None) -> float:
         """Longest time without a success, in seconds, of the worst client (of that sort)."""
         return max(each.outage for each in self.ledgers if persistent in (None, each.persistent))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from tests.soak.runs import Overlap
 
@@ -15,8 +15,8 @@ class Outcome(NamedTuple):
 
     began: float
     ended: float
-    healthy: Optional[float]
-    trouble: Optional[str]
+    healthy: float | None
+    trouble: str | None
     gaps: list[tuple[float, float]]
     changes: list[str]
     rebooted: list[str]

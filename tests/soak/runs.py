@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 # A container beats five times a second. One that is silent for longer than this has ended, or is paused.
 SILENCE = 1.0
@@ -63,7 +63,7 @@ def find_overlaps(stretches: Iterable[Stretch], wakes: Sequence[Wake], since: fl
     return overlaps
 
 
-def _find_wake(stretch: Stretch, wakes: Sequence[Wake]) -> Optional[float]:
+def _find_wake(stretch: Stretch, wakes: Sequence[Wake]) -> float | None:
     return next((wake.at for wake in wakes if wake.node == stretch.node and 0 <= stretch.first - wake.at <= WAKING), None)
 
 

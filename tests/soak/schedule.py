@@ -5,16 +5,16 @@ from __future__ import annotations
 import random
 import re
 from collections.abc import Iterator
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 
 class Kind(NamedTuple):
     """victim: the default. seconds: those that are drawn, the first as the default; none for a fault of one moment."""
 
     what: str
-    victim: Optional[str]
+    victim: str | None
     seconds: tuple[int, ...]
-    limit: Optional[str] = None
+    limit: str | None = None
 
 
 SHORT = (10, 6, 8, 12, 15)
@@ -52,10 +52,10 @@ class Fault(NamedTuple):
     """then: a second fault, ``delay`` seconds after the end of this one."""
 
     kind: str
-    seconds: Optional[int]
-    victim: Optional[str]
+    seconds: int | None
+    victim: str | None
     delay: int = 0
-    then: Optional[Fault] = None
+    then: Fault | None = None
 
     def __str__(self) -> str:
         seconds = "" if self.seconds is None else f":{self.seconds}"

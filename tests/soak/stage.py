@@ -7,7 +7,6 @@ import json
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Optional
 
 from tests.soak.client import Client, ask_project
 from tests.soak.health import list_troubles
@@ -69,7 +68,7 @@ class Stage:
             (folder / f"{node}.log").write_bytes(done.stdout + done.stderr)
         return folder
 
-    def _wait(self, find_trouble: Callable[[], Optional[str]]) -> float:
+    def _wait(self, find_trouble: Callable[[], str | None]) -> float:
         give_up = time.monotonic() + self._patience
         with (self._folder / "waits.log").open("a", buffering=1) as log:
             while True:
@@ -82,10 +81,10 @@ class Stage:
                     raise NotHealed(f"not healthy after {self._patience:.0f} s: {trouble}")
                 time.sleep(LOOK_INTERVAL)
 
-    def _find_client_trouble(self) -> Optional[str]:
+    def _find_client_trouble(self) -> str | None:
         return None if self.client.is_served() else f"the client is not served: {self.client.last_answer}"
 
-    def _find_node_trouble(self) -> Optional[str]:
+    def _find_node_trouble(self) -> str | None:
         """Look at what costs next to nothing."""
         if not self.nodes.are_on():
             return "a node is off"
@@ -101,7 +100,7 @@ class Stage:
                 return f"no answer through {node}: {error}"
         return None
 
-    def _find_status_trouble(self) -> Optional[str]:
+    def _find_status_trouble(self) -> str | None:
         node = next(self._asked)
         done = self.lab.run(node, "osvc-ha status --format json")
         status = json.loads(done.stdout) if done.stdout else {"error": f"exit code {done.returncode}: {done.stderr.decode()}"}

@@ -212,7 +212,7 @@ def test_no_module_takes_an_error_out_of_a_programs_text() -> None:
 
 
 def test_each_answerable_function_has_types_that_travel() -> None:
-    """On this node it is called directly, so a type that JSON cannot carry would fail only on another one. Python 3.9 reads no `X | Y`."""
+    """On this node it is called directly, so a type that JSON cannot carry would fail only on another one."""
     count = 0
     for file, nodes in list_nodes_by_file().items():
         for node in nodes:
@@ -223,5 +223,4 @@ def test_each_answerable_function_has_types_that_travel() -> None:
                 _, *types = get_type_hints(function).values()
                 foreign = re.findall(r"CustomType\(cls=<class '([\w.]+)'", repr(msgspec.inspect.multi_type_info(types)))
                 assert set(foreign) <= {"pathlib.Path"}, (file, node.name)
-                assert "|" not in str(function.__annotations__), (file, node.name)
     assert count > 30

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.admin.doctor.checks.cluster import SLOW_TAKEOVER
 from osvc_ha.cluster import projects
@@ -23,7 +23,7 @@ from .memory import find_shortages
 from .profiles import Names
 
 # The cause, and the remedy.
-Risk = Tuple[str, str]
+Risk = tuple[str, str]
 
 LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
@@ -89,15 +89,15 @@ class Report(NamedTuple):
     faults: Names
     running: Mapping[str, Names]
     effects: Mapping[str, Mapping[str, Effect]]
-    findings: Tuple[Finding, ...]
+    findings: tuple[Finding, ...]
 
     @property
-    def harmed(self) -> List[str]:
+    def harmed(self) -> list[str]:
         """The services with a single point of failure."""
         return [path for path, row in self.effects.items() if any(effect.harms for effect in row.values())]
 
     @property
-    def down(self) -> List[str]:
+    def down(self) -> list[str]:
         """The services that do not serve every client now."""
         return sorted({path for finding in self.findings if finding.outcome == DOWN for path in finding.services})
 
@@ -124,7 +124,7 @@ class Report(NamedTuple):
             parts.append("not everything was checked")
         return "; ".join(parts)
 
-    def document(self) -> Dict[str, Any]:
+    def document(self) -> dict[str, Any]:
         """Return what `--format json` prints."""
         services = {
             path: {fault: {"outcome": effect.outcome, "seconds": effect.seconds} for fault, effect in row.items()}
@@ -134,7 +134,7 @@ class Report(NamedTuple):
         return {"services": services, "harmed": self.harmed, "down": self.down, "findings": findings}
 
 
-def make_report(forecast: Forecast, without: Optional[str] = None) -> Report:
+def make_report(forecast: Forecast, without: str | None = None) -> Report:
     """Audit the loss of each living node and of a link; or only that of one node."""
     cluster = forecast.cluster
     faults = (without,) if without else (*cluster.alive(), LINK)
@@ -171,7 +171,7 @@ def _find_memory_risks(forecast: Forecast, faults: Names) -> Iterator[Finding]:
             yield Finding(RISK, short.services, (short.lost,), cause, remedy)
 
 
-def _find_present_outage(forecast: Forecast, path: str, without: Optional[str]) -> Iterator[Finding]:
+def _find_present_outage(forecast: Forecast, path: str, without: str | None) -> Iterator[Finding]:
     """Yield a finding for a service that does not serve every client now. A node that refuses clients may be stopped all the same."""
     now = forecast.effect(path, None)
     refusing = [node for node in forecast.known.refusing.get(path, ()) if node != without]
@@ -185,7 +185,7 @@ def _find_present_outage(forecast: Forecast, path: str, without: Optional[str]) 
 
 def condense_findings(findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield one finding for those that differ only in their services, for people."""
-    alike: Dict[Tuple[str, Names, str], List[Finding]] = {}
+    alike: dict[tuple[str, Names, str], list[Finding]] = {}
     for finding in findings:
         cause = finding.cause
         for pattern, general in PARTICULAR:
@@ -211,9 +211,9 @@ def _join_remedies(findings: Sequence[Finding]) -> str:
     return f"for service in {' '.join(dict.fromkeys(paths))}; do {command}; done{mark}{remark}"
 
 
-def _merge_findings(findings: List[Finding]) -> Iterator[Finding]:
+def _merge_findings(findings: list[Finding]) -> Iterator[Finding]:
     """Yield one finding for those with the same outcome, cause and remedy."""
-    same: Dict[Tuple[str, str, str], List[Finding]] = {}
+    same: dict[tuple[str, str, str], list[Finding]] = {}
     for finding in findings:
         same.setdefault((finding.outcome, finding.cause, finding.remedy), []).append(finding)
     for group in same.values():
@@ -372,7 +372,7 @@ def _find_cluster_risks(forecast: Forecast) -> Iterator[Finding]:
         yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", NEW_DNS)
 
 
-def _list_unchecked(forecast: Forecast, without: Optional[str]) -> Iterator[Finding]:
+def _list_unchecked(forecast: Forecast, without: str | None) -> Iterator[Finding]:
     cluster = forecast.cluster
     known = forecast.known
     unread = tuple(path for path, service in cluster.objects.items() if not service.config and cluster.local not in service.scope)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.install.settings import LEAST_VOTES, is_guarded, spell_quorum
 from osvc_ha.cluster.agent_words import spelled
@@ -79,7 +79,7 @@ class Forecast:
         self.definers = {name: path for path, profile in known.profiles.items() for name in profile.defines}
         self._named = {name: path for path, profile in known.profiles.items() for name in profile.names}
         self.running = {path: tuple(node for node in service.placed() if node in self._alive) for path, service in cluster.objects.items()}
-        self._effects: Dict[Tuple[str, Optional[str]], Effect] = {}
+        self._effects: dict[tuple[str, str | None], Effect] = {}
 
     def _list_services_with(self, system: str) -> Names:
         return tuple(path for path, profile in self.known.profiles.items() if system in profile.systems)
@@ -115,7 +115,7 @@ class Forecast:
         """Is a folder outside of every volume?"""
         return not f"{folder}/".startswith(self._mounts)
 
-    def _find_group_system(self, path: str) -> Optional[str]:
+    def _find_group_system(self, path: str) -> str | None:
         """Return the system of a service whose members elect a leader; None for any other service."""
         return next((system for system in self.known.profiles[path].systems if system in GROUPS), None)
 
@@ -141,7 +141,7 @@ class Forecast:
         """Is this an image that no registry has, by its name or by a node that has it?"""
         return " image localhost/" in need or any(f"origin {need}" in lacks for lacks in self.known.lacks.values())
 
-    def effect(self, path: str, lost: Optional[str]) -> Effect:
+    def effect(self, path: str, lost: str | None) -> Effect:
         """Return what becomes of a service, and of its clients. lost: None for the state of now."""
         if (path, lost) not in self._effects:
             # Services may depend on each other in a circle.
@@ -149,7 +149,7 @@ class Forecast:
             self._effects[path, lost] = self._predict_effect(path, lost)
         return self._effects[path, lost]
 
-    def _predict_effect(self, path: str, lost: Optional[str]) -> Effect:
+    def _predict_effect(self, path: str, lost: str | None) -> Effect:
         if not self.running.get(path) or self._serves_nobody(path):
             return Effect(DOWN)
         if lost and not self.effect(path, None).serves:
@@ -169,7 +169,7 @@ class Forecast:
         asked = {node for node in self._alive if not self.cluster.node(node).frozen}
         return path in self.known.down or (path in self.known.refusing and asked <= {*self.known.refusing[path]})
 
-    def _predict_quorum_loss(self, lost: Optional[str]) -> Optional[Effect]:
+    def _predict_quorum_loss(self, lost: str | None) -> Effect | None:
         """Return the stop of all services if the other nodes lose their quorum; None if they keep it."""
         left = len(self._alive) - 1 + self.known.arbitrators
         votes = len(self.cluster.nodes) + self.known.arbitrators
@@ -179,7 +179,7 @@ class Forecast:
             )
         return None
 
-    def _predict_instances(self, service: Object, lost: Optional[str]) -> Effect:
+    def _predict_instances(self, service: Object, lost: str | None) -> Effect:
         """Return what becomes of a service's own instances, whatever it depends on."""
         path = service.path
         running = self.running[service.path]
@@ -279,7 +279,7 @@ class Forecast:
         least = filled(service.config.get("DEFAULT", {}).get("flex_min", "1"), service)
         return len(nodes) >= (int(least) if least.isdecimal() else len(service.scope))
 
-    def _predict_dependencies(self, path: str, nodes: Names, lost: Optional[str]) -> Iterator[Effect]:
+    def _predict_dependencies(self, path: str, nodes: Names, lost: str | None) -> Iterator[Effect]:
         """Yield the effects of what a service depends on. nodes: where it runs after the fault."""
         profile = self.known.profiles[path]
         needed = [*self._list_bound_stores(path), *list_needs(self.cluster.objects[path])]
@@ -307,7 +307,7 @@ class Forecast:
             has_container = any(" image " in need for need in profile.needs)
             yield from self._predict_proxies(path, self._traefiks, nodes if has_container else None, lost)
 
-    def _predict_proxies(self, path: str, proxies: Names, needed_on: Optional[Names], lost: Optional[str]) -> Iterator[Effect]:
+    def _predict_proxies(self, path: str, proxies: Names, needed_on: Names | None, lost: str | None) -> Iterator[Effect]:
         """Yield a stop if none of a service's proxies is left. needed_on: one of these nodes has to run it; None for any."""
         if not proxies or path in proxies:
             return
@@ -315,7 +315,7 @@ class Forecast:
         if not any(needed_on is None or node in needed_on for node in nodes):
             yield _make_stop(f"{proxies[0]} does not run where it is needed", self.spell_spread(proxies[0]))
 
-    def _predict_need(self, other: str, lost: Optional[str]) -> Effect:
+    def _predict_need(self, other: str, lost: str | None) -> Effect:
         """Return what the fate of another service means for one that needs it."""
         theirs = self.effect(other, lost)
         cause = f"it needs {other}, which {theirs.outcome}"

@@ -10,7 +10,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
-from typing import Any, Dict, Optional, Set, Tuple
+from typing import Any
+
+lazy import psutil
 
 from osvc_ha.admin.doctor.parsing import find_longest_timeout
 from osvc_ha.admin.operations.asking import ask_services
@@ -38,7 +40,7 @@ BEHIND = re.compile(r"the copy on (\S+) is not current")
 LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
 
 
-def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = False) -> Tuple[Cluster, Knowledge]:
+def gather(snapshot: Path | None, node: str, host: Host, at_once: bool = False) -> tuple[Cluster, Knowledge]:
     """Read a snapshot, or this node's agent. No other node is asked. at_once: also read an agent that has just started."""
     if snapshot:
         cluster, document = read_snapshot_file(snapshot, host, node)
@@ -79,23 +81,23 @@ def _find_lacking_keys(known: Knowledge, objects: Names, host: Host) -> Iterator
                 yield from (entry for entry in entries if not fnmatch.filter(config.get("data", ()), entry.partition(" ")[2]))
 
 
-def _list_status_lines(reports: Reports) -> Iterator[Tuple[str, str]]:
+def _list_status_lines(reports: Reports) -> Iterator[tuple[str, str]]:
     """Yield each line of each resource's status, after its service."""
     return ((path, text) for report in reports.values() for path, lines in report.lines.items() for _, text in lines)
 
 
-def _find_leaders(cluster: Cluster, reports: Reports) -> Dict[str, str]:
+def _find_leaders(cluster: Cluster, reports: Reports) -> dict[str, str]:
     """Map each service to the leader that its members' statuses name. A leader on which they disagree is unknown."""
-    named: Dict[str, Set[str]] = {}
+    named: dict[str, set[str]] = {}
     for path, text in _list_status_lines(reports):
         if match := LEADER.match(text):
             named.setdefault(path, set()).add(match[1])
     return {path: min(nodes) for path, nodes in named.items() if len(nodes) == 1 and min(nodes) in cluster.alive()}
 
 
-def _find_stale_copies(reports: Reports) -> Dict[str, Names]:
+def _find_stale_copies(reports: Reports) -> dict[str, Names]:
     """Map each service to the nodes without a current copy of its folder."""
-    found: Dict[str, Names] = {}
+    found: dict[str, Names] = {}
     for path, text in _list_status_lines(reports):
         if match := BEHIND.search(text):
             found[path] = (*found.get(path, ()), match[1])
@@ -114,9 +116,9 @@ def _read_heartbeat_fields(cluster: Cluster, host: Host) -> Mapping[str, Any]:
     return {}
 
 
-def find_refusing(cluster: Cluster, host: Host) -> Dict[str, Names]:
+def find_refusing(cluster: Cluster, host: Host) -> dict[str, Names]:
     """Map each service to the nodes that refuse its clients now."""
-    found: Dict[str, Set[str]] = {}
+    found: dict[str, set[str]] = {}
     for answer in ask_services(cluster, [path for path, service in cluster.objects.items() if service.placed()], host):
         if answer.refusal and not answer.unreached:
             found.setdefault(answer.question.path, set()).add(answer.question.node)
@@ -149,10 +151,8 @@ def find_lacking_here(needs: Names, host: Host) -> Iterator[str]:
             yield f"origin {need}"
 
 
-def measure_memory(cluster: Cluster, host: Host) -> Dict[str, int]:
+def measure_memory(cluster: Cluster, host: Host) -> dict[str, int]:
     """Return this node's available megabytes, and those of the containers of each failover service that runs here."""
-    import psutil
-
     found = {AVAILABLE: psutil.virtual_memory().available >> 20}
     for path, service in cluster.objects.items():
         if service.topology != "flex" and cluster.is_placed(path):

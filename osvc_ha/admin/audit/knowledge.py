@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Dict, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.reading import names_at, some, strings
 from osvc_ha.cluster.types import Cluster
@@ -32,7 +32,7 @@ class Knowledge(NamedTuple):
     relay: bool = False
     arbitrators: int = 0
     leaders: Mapping[str, str] = {}
-    objects: Optional[Names] = None
+    objects: Names | None = None
     warnings: Mapping[str, Names] = {}
     lacks: Mapping[str, Names] = {}
     whole: bool = True
@@ -42,7 +42,7 @@ class Knowledge(NamedTuple):
     lacking_keys: Names = ()
     memory: Memory = {}
 
-    def document(self) -> Dict[str, Any]:
+    def document(self) -> dict[str, Any]:
         """Return the field of a snapshot."""
         traits = {path: {name: found for name, found in profile._asdict().items() if found} for path, profile in self.profiles.items()}
         return {**{name: value for name, value in self._asdict().items() if name != "memory"}, "profiles": traits}
@@ -59,7 +59,7 @@ def from_configs(cluster: Cluster) -> Knowledge:
     return Knowledge(profiles)
 
 
-def map_hosts_to_nodes(cluster: Cluster) -> Dict[str, str]:
+def map_hosts_to_nodes(cluster: Cluster) -> dict[str, str]:
     """Map each name and address of a node to the node."""
     hosts = (
         (host, name)
@@ -69,7 +69,7 @@ def map_hosts_to_nodes(cluster: Cluster) -> Dict[str, str]:
     return {host: name for host, name in hosts if host}
 
 
-def find_node_in(host: str, cluster: Cluster) -> Optional[str]:
+def find_node_in(host: str, cluster: Cluster) -> str | None:
     """Return the node in ``n1.example.com`` or ``shop.n1.example.com``; None without one."""
     return next((label for label in host.split(".")[:2] if label in cluster.nodes), None)
 
@@ -83,7 +83,7 @@ def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
     if not known:
         return from_configs(cluster)._replace(whole=False)
 
-    def read_lists(entries: Mapping[str, Any], where: str) -> Dict[str, Names]:
+    def read_lists(entries: Mapping[str, Any], where: str) -> dict[str, Names]:
         return {key: names_at(entries, f"{WHERE}.{where}", key) for key in entries}
 
     def read_traits(path: str) -> Profile:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Dict, List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 
@@ -18,7 +18,7 @@ class Shortage(NamedTuple):
 
     lost: str
     heir: str
-    services: Tuple[str, ...]
+    services: tuple[str, ...]
     needed: int
     available: int
 
@@ -26,7 +26,7 @@ class Shortage(NamedTuple):
 def find_shortages(cluster: Cluster, memory: Memory) -> Iterator[Shortage]:
     """Yield each shortage among the nodes that have told their figures. A service goes to its first standby."""
     for lost, used in sorted(memory.items()):
-        moving: Dict[str, List[str]] = {}
+        moving: dict[str, list[str]] = {}
         for path in sorted(used.keys() & cluster.objects.keys()):
             service = cluster.object(path)
             if service.topology == "flex" or service.orchestrate != "ha":

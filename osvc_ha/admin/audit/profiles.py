@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator, Mapping
-from typing import Dict, List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.operations.folders import data_of
 from osvc_ha.cluster.bindings import beside
@@ -17,8 +17,8 @@ from osvc_ha.cluster.stores import BY_SYSTEM, KINDS
 from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.cluster.types import Object, filled
 
-Names = Tuple[str, ...]
-Traits = Iterator[Tuple[str, str]]
+Names = tuple[str, ...]
+Traits = Iterator[tuple[str, str]]
 
 # The systems whose members elect a leader -> seconds without one after a power cut, with node_silence and without.
 GROUPS = {**{kind.system: kind.group.election for kind in KINDS.values()}, "etcd": (2, 2)}
@@ -91,7 +91,7 @@ class Profile(NamedTuple):
 
 def read_profile(service: Object) -> Profile:
     """Read a service's config."""
-    found: Dict[str, Dict[str, None]] = {}
+    found: dict[str, dict[str, None]] = {}
     for trait, name in _find_traits(service):
         found.setdefault(trait, {})[name] = None
     profile = Profile(**{trait: tuple(names) for trait, names in found.items()})
@@ -169,7 +169,7 @@ def _find_resource_traits(service: Object, rid: str, keys: Mapping[str, str]) ->
     yield from (("calls", host) for host in CALLED.findall(text))
 
 
-def _runs_no_server(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> bool:
+def _runs_no_server(keys: Mapping[str, str], options: Mapping[str, list[str]]) -> bool:
     command = keys.get("command", "")
     try:
         words = [*options.get("--entrypoint", ()), *shlex.split(keys.get("entrypoint", "")), *shlex.split(command)]
@@ -213,7 +213,7 @@ def _find_container_traits(service: Object, rid: str, keys: Mapping[str, str], w
     yield from _find_label_traits(dict(label_args(words)))
 
 
-def _list_local_mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterator[Tuple[str, bool]]:
+def _list_local_mounts(keys: Mapping[str, str], options: Mapping[str, list[str]]) -> Iterator[tuple[str, bool]]:
     """Yield the source of each mount that stays on its node, and whether it is writable.
 
     In volume_mounts, a name is a vol object, which OpenSVC moves with the service.

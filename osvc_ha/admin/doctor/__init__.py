@@ -6,7 +6,6 @@ A system adds rows through the programs in its record, and through a file ``doct
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.admin.doctor.checks import boot, cluster, machine, ours, services
 from osvc_ha.admin.doctor.checks.certificates import check_expiry
@@ -16,7 +15,7 @@ from osvc_ha.plugins.findings import Finding, Verdict
 
 PART = "doctor"
 # In the order of the table: first the checks that the others depend on. The systems' rows come between the two lists.
-FIRST: Tuple[Check, ...] = (
+FIRST: tuple[Check, ...] = (
     Check("agent", cluster.check_agent_version),
     Check("installed", ours.check_installation),
     Check("drivers", ours.check_drivers),
@@ -48,7 +47,7 @@ FIRST: Tuple[Check, ...] = (
     Check("listener ports", machine.check_listener_ports),
     Check("open files", machine.check_open_files),
 )
-LAST: Tuple[Check, ...] = (
+LAST: tuple[Check, ...] = (
     Check("other programs", machine.check_other_programs),
     Check("accounts", machine.check_accounts),
     Check("backups", services.check_backups),
@@ -66,7 +65,7 @@ FAILED = 1
 WARNED = 6
 
 
-def find_checks() -> Tuple[Check, ...]:
+def find_checks() -> tuple[Check, ...]:
     """Return every check, in the order of the table."""
     return (*FIRST, *_list_system_checks(), *LAST)
 
@@ -80,13 +79,13 @@ def _list_system_checks() -> Iterator[Check]:
             yield machine.make_system_check(name)
 
 
-def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
+def examine(facts: Facts, programs_only: bool = False) -> tuple[tuple[str, Finding], ...]:
     """Return every check's name and finding, in the order of the table. programs_only: only programs, packages and accounts."""
     names = {"packages", "other programs", "accounts", *(check.name for check in _list_system_checks())}
     return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 
 
-def exit_code(findings: Tuple[Tuple[str, Finding], ...]) -> int:
+def exit_code(findings: tuple[tuple[str, Finding], ...]) -> int:
     """Return 1 if a check fails, 6 if one only warns, else 0. An unknown result counts as no problem."""
     verdicts = {finding.verdict for _, finding in findings}
     if Verdict.FAIL in verdicts:

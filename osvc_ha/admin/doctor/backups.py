@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Tuple
 
 from osvc_ha.admin.doctor.used import Keywords
 from osvc_ha.cluster.backup_verdict import Verdict
@@ -15,7 +14,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.registry import load_system
 
 
-def judge_backups(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Iterator[Verdict]:
+def judge_backups(cluster: Cluster, services: Mapping[str, Mapping[str, tuple[Keywords, ...]]], host: Host) -> Iterator[Verdict]:
     """Yield the verdict on each service's backups. services: as in ``Used``."""
     for system in map(load_system, filter(history.has_backups, services)):
         # A derived default is in words.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Tuple
 
 from osvc_ha.admin.doctor.used import Keywords
 from osvc_ha.agents.health import has_certificates, list_certificates
@@ -17,7 +16,7 @@ from osvc_ha.planner.expiry import Certificate
 from osvc_ha.planner.registry import load_system
 
 
-def gather_certificates(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Iterator[Certificate]:
+def gather_certificates(cluster: Cluster, services: Mapping[str, Mapping[str, tuple[Keywords, ...]]], host: Host) -> Iterator[Certificate]:
     """Yield each certificate, also those of a stopped instance. services: as in ``Used``."""
     for system in map(load_system, filter(has_certificates, services)):
         defaults = {(keyword.name, keyword.default) for keyword in system.keywords}

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import List, Tuple
 
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.host import Host
@@ -21,7 +20,7 @@ COMPILED_AES = re.compile(r"/Cipher/_(raw_aes|AES)")
 SECONDS = 15.0
 
 
-def find_slow_encryption(local: str, nodes: Iterable[str], host: Host) -> Tuple[str, ...]:
+def find_slow_encryption(local: str, nodes: Iterable[str], host: Host) -> tuple[str, ...]:
     """Return the nodes whose running daemon has no compiled AES. A node that does not answer is left out.
 
     What the daemon has loaded counts, because it loads a new package only at its next start.
@@ -37,7 +36,7 @@ def find_slow_encryption(local: str, nodes: Iterable[str], host: Host) -> Tuple[
 
 
 @answerable
-def encrypts_slowly(host: Host, pid_files: List[Path]) -> bool:
+def encrypts_slowly(host: Host, pid_files: list[Path]) -> bool:
     """Is this node's daemon a Python without compiled AES?"""
     pids = [(host.read(file) or "").strip() for file in pid_files]
     loaded = "".join(host.read(Path("/proc", pid, "maps"), lossy=True) or "" for pid in pids if pid.isdecimal())

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Optional, Tuple
 
 from osvc_ha.admin.doctor.used import Keywords
 from osvc_ha.agents.sources.surroundings import resolve_addresses
@@ -43,7 +42,7 @@ def list_server_ports(system: str, service: str, keywords: Keywords) -> Iterator
             yield ServerPort(system, service, port.server, int(number), port.login)
 
 
-def find_open_servers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+def find_open_servers(cluster: Cluster, found: Mapping[str, Mapping[str, tuple[Keywords, ...]]], host: Host) -> tuple[str, ...]:
     """Return a sentence for each open server. found: system -> service -> the keywords of its resources here."""
     address = _find_own_address(cluster, host)
     if address is None:
@@ -58,7 +57,7 @@ def find_open_servers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[K
     )
 
 
-def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, tuple[Keywords, ...]]], host: Host) -> tuple[str, ...]:
     """Return the services with a server that ``find_open_servers`` does not ask."""
     can_ask = _find_own_address(cluster, host) is not None
     unasked = {
@@ -69,7 +68,7 @@ def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywor
     return tuple(sorted(unasked))
 
 
-def _list_resources(found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]]) -> Iterator[Tuple[str, str, Keywords]]:
+def _list_resources(found: Mapping[str, Mapping[str, tuple[Keywords, ...]]]) -> Iterator[tuple[str, str, Keywords]]:
     for system, services in found.items():
         for path, resources in services.items():
             yield from ((system, path, keywords) for keywords in resources)
@@ -80,7 +79,7 @@ def _is_asked(system: str, path: str, cluster: Cluster) -> bool:
     return system in SYSTEMS and not (path in cluster.objects and is_private(cluster.objects[path]))
 
 
-def _find_own_address(cluster: Cluster, host: Host) -> Optional[str]:
+def _find_own_address(cluster: Cluster, host: Host) -> str | None:
     """Return the address at which strangers would reach this node; None if it is unknown, or loopback."""
     try:
         node = cluster.node(cluster.local)

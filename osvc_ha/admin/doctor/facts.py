@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.cluster import backup_verdict as verdict
 from osvc_ha.cluster.links import Link
@@ -19,7 +18,7 @@ from osvc_ha.plugins.findings import Finding, fail, ok, unknown, warn
 __all__ = ["Finding", "fail", "ok", "unknown", "warn"]
 
 # The least and the greatest possible lead of a clock over ours.
-Bounds = Tuple[float, float]
+Bounds = tuple[float, float]
 
 
 @dataclass(frozen=True)
@@ -33,11 +32,11 @@ class NodeFacts:
     version: str = ""
     label: str = ""
     frozen: bool = False
-    ready: Optional[float] = None
+    ready: float | None = None
     split: str = ""
-    clock: Optional[Bounds] = None
-    votes: Optional[Mapping[str, str]] = None
-    grace: Optional[float] = None
+    clock: Bounds | None = None
+    votes: Mapping[str, str] | None = None
+    grace: float | None = None
     held: bool = False
 
 
@@ -57,28 +56,28 @@ class AgentFacts:
 
     kind: str
     local: str
-    members: Tuple[str, ...]
+    members: tuple[str, ...]
     nodes: Mapping[str, NodeFacts]
     quorum: bool = False
     heartbeats: Mapping[str, Heartbeat] = field(default_factory=dict)
     arbitrators: Mapping[str, float] = field(default_factory=dict)
-    stonith: Tuple[str, ...] = ()
-    fenced: Tuple[str, ...] = ()
+    stonith: tuple[str, ...] = ()
+    fenced: tuple[str, ...] = ()
     hook: Mapping[str, str] = field(default_factory=dict)
     ports: Mapping[str, int] = field(default_factory=dict)
     listeners: Mapping[str, int] = field(default_factory=dict)
-    systems: Tuple[str, ...] = ()
-    secret_files: Tuple[str, ...] = ()
+    systems: tuple[str, ...] = ()
+    secret_files: tuple[str, ...] = ()
     native: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    resources: Mapping[str, Mapping[str, FrozenSet[str]]] = field(default_factory=dict)
-    datagrams: FrozenSet[str] = frozenset()
+    resources: Mapping[str, Mapping[str, frozenset[str]]] = field(default_factory=dict)
+    datagrams: frozenset[str] = frozenset()
     idle: bool = False
-    podman: Tuple[str, ...] = ()
+    podman: tuple[str, ...] = ()
     services: bool = True
-    withheld: Tuple[str, ...] = ()
+    withheld: tuple[str, ...] = ()
     rejoin: Mapping[str, str] = field(default_factory=dict)
     majorities: Mapping[str, int] = field(default_factory=dict)
-    parallel: Optional[int] = None
+    parallel: int | None = None
 
 
 @dataclass(frozen=True)
@@ -89,12 +88,12 @@ class Boot:
     ssh: living node -> why root does not reach it. stored_names, served_names: in agent 3's certificate, and in the one that it serves.
     """
 
-    after: Optional[Tuple[str, ...]] = None
-    vpns: Tuple[str, ...] = ()
+    after: tuple[str, ...] | None = None
+    vpns: tuple[str, ...] = ()
     ssh: Mapping[str, str] = field(default_factory=dict)
     has_ssh: bool = True
-    stored_names: Optional[FrozenSet[str]] = None
-    served_names: Optional[FrozenSet[str]] = None
+    stored_names: frozenset[str] | None = None
+    served_names: frozenset[str] | None = None
     first: str = ""
 
 
@@ -147,7 +146,7 @@ class Watcher:
     pid: int
     alive: bool
     looked_at: float
-    trouble: Tuple[str, ...] = ()
+    trouble: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -158,7 +157,7 @@ class Taken:
     server: str
     who: str
     way_out: str
-    service: Optional[str] = None
+    service: str | None = None
 
 
 @dataclass(frozen=True)
@@ -168,7 +167,7 @@ class Links:
     too_large: node -> the MTU of the route there, if packets of that size vanish.
     """
 
-    measured: Tuple[Link, ...] = ()
+    measured: tuple[Link, ...] = ()
     too_large: Mapping[str, int] = field(default_factory=dict)
 
 
@@ -177,8 +176,8 @@ class OpenService:
     """A service that publishes ports for the ingress to everybody. keywords: what to set, so that only the nodes reach them."""
 
     path: str
-    ports: Tuple[str, ...]
-    keywords: Tuple[str, ...]
+    ports: tuple[str, ...]
+    keywords: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -188,9 +187,9 @@ class NodePorts:
     mistakes: service -> its wrong label. unenforced: services whose rules this node lacks. error: why the rules cannot be read.
     """
 
-    unlabelled: Tuple[OpenService, ...] = ()
+    unlabelled: tuple[OpenService, ...] = ()
     mistakes: Mapping[str, str] = field(default_factory=dict)
-    unenforced: Tuple[str, ...] = ()
+    unenforced: tuple[str, ...] = ()
     error: str = ""
 
 
@@ -214,44 +213,44 @@ class Facts:
     postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
     """
 
-    agent: Optional[AgentFacts] = None
+    agent: AgentFacts | None = None
     silence: str = ""
     version: str = ""
     now: float = 0.0
-    drivers: Optional[Mapping[str, str]] = None
-    old_daemon: Optional[str] = None
-    slow_encryption: Tuple[str, ...] = ()
-    to_install: Tuple[str, ...] = ()
-    sockets: Optional[Tuple[Socket, ...]] = None
-    bind: Tuple[str, ...] = ("*",)
-    files: Optional[int] = None
-    programs: Mapping[str, Tuple[Program, ...]] = field(default_factory=dict)
+    drivers: Mapping[str, str] | None = None
+    old_daemon: str | None = None
+    slow_encryption: tuple[str, ...] = ()
+    to_install: tuple[str, ...] = ()
+    sockets: tuple[Socket, ...] | None = None
+    bind: tuple[str, ...] = ("*",)
+    files: int | None = None
+    programs: Mapping[str, tuple[Program, ...]] = field(default_factory=dict)
     untold: Mapping[str, str] = field(default_factory=dict)
-    kept: Tuple[Kept, ...] = ()
-    watchers: Tuple[Watcher, ...] = ()
+    kept: tuple[Kept, ...] = ()
+    watchers: tuple[Watcher, ...] = ()
     sysctls: Mapping[str, str] = field(default_factory=dict)
-    absent: Mapping[str, Tuple[str, ...]] = field(default_factory=dict)
+    absent: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     to_add: Mapping[str, str] = field(default_factory=dict)
-    datagrams: Optional[FrozenSet[int]] = None
-    taken: Tuple[Taken, ...] = ()
-    own_name: Optional[Tuple[str, str]] = None
+    datagrams: frozenset[int] | None = None
+    taken: tuple[Taken, ...] = ()
+    own_name: tuple[str, str] | None = None
     lists: bool = False
     postdated: Mapping[str, float] = field(default_factory=dict)
     own: Mapping[str, Finding] = field(default_factory=dict)
-    open_ports: Tuple[str, ...] = ()
-    unused: Tuple[str, ...] = ()
-    labels: Tuple[str, ...] = ()
-    shared_ports: Tuple[str, ...] = ()
-    backups: Tuple[verdict.Verdict, ...] = ()
-    boot: Optional[Boot] = None
-    links: Optional[Links] = None
-    rowless: Tuple[str, ...] = ()
-    missing_accounts: Tuple[str, ...] = ()
-    runs: Optional[Tuple[Run, ...]] = ()
-    certificates: Tuple[Certificate, ...] = ()
+    open_ports: tuple[str, ...] = ()
+    unused: tuple[str, ...] = ()
+    labels: tuple[str, ...] = ()
+    shared_ports: tuple[str, ...] = ()
+    backups: tuple[verdict.Verdict, ...] = ()
+    boot: Boot | None = None
+    links: Links | None = None
+    rowless: tuple[str, ...] = ()
+    missing_accounts: tuple[str, ...] = ()
+    runs: tuple[Run, ...] | None = ()
+    certificates: tuple[Certificate, ...] = ()
     node_ports: NodePorts = field(default_factory=NodePorts)
-    unasked: Tuple[str, ...] = ()
-    unguarded: Tuple[str, ...] = ()
+    unasked: tuple[str, ...] = ()
+    unguarded: tuple[str, ...] = ()
     has_watchdog: bool = False
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import List, NamedTuple, Optional, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.feed import Feed
@@ -18,18 +18,18 @@ from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.plugins.findings import Change, Finding
 
 SECONDS = 120.0
-Findings = Iterable[Tuple[str, Finding]]
+Findings = Iterable[tuple[str, Finding]]
 
 
 class Fix(NamedTuple):
     """The changes of one check. error: why they were not made."""
 
     check: str
-    changes: Tuple[Change, ...]
+    changes: tuple[Change, ...]
     error: str = ""
 
 
-def fixes_in(findings: Findings, shared: bool) -> List[Fix]:
+def fixes_in(findings: Findings, shared: bool) -> list[Fix]:
     """List the fixes of these findings. shared: with the changes that the agents copy to all nodes."""
     found = (Fix(name, tuple(change for change in finding.changes if shared or not change.shared)) for name, finding in findings)
     return [fix for fix in found if fix.changes]
@@ -42,7 +42,7 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
     """
     feed = Feed(host)
 
-    def is_back(nodes: Set[str], former: Optional[int]) -> bool:
+    def is_back(nodes: set[str], former: int | None) -> bool:
         """former: the daemon that has to be replaced first."""
         with suppress(HaError):
             if former and daemon_pid(host) in (0, former):

@@ -9,7 +9,6 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha import __version__
 from osvc_ha.admin import install
@@ -59,7 +58,7 @@ TYPES = frozenset(f"ha{name}" for name in SYSTEMS)
 DEFAULTS_2 = {"ready_period": "5", "rejoin_grace_period": "90", "split_action": "crash"}
 
 
-def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Facts:
+def gather(host: Host, settings: Settings, planned: Used | None = None) -> Facts:
     """Read everything, within a few seconds. ConfigError for a broken install.
 
     settings: keywords by system, as in settings.yaml. planned: resources that do not exist yet; their programs are checked too.
@@ -122,7 +121,7 @@ def _add_used_facts(facts: Facts, used: Used, host: Host) -> Facts:
     )
 
 
-def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts, Used]:
+def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> tuple[Facts, Used]:
     """Add the agent's information, and how its services look from outside."""
     feed = Feed(host)
     cluster = feed.read()
@@ -161,10 +160,10 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> Tu
     ), used
 
 
-def _read_clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
+def _read_clocks(facts: AgentFacts, host: Host) -> dict[str, Bounds]:
     """Return the clocks of the peers that answer."""
     peers = [name for name in facts.nodes if name != facts.local]
-    found: Dict[str, Optional[Bounds]] = {}
+    found: dict[str, Bounds | None] = {}
     if facts.kind == "3":
         found = {name: network.read_clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
     else:
@@ -175,12 +174,12 @@ def _read_clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
     return {name: bounds for name, bounds in found.items() if bounds is not None}
 
 
-def _list_listening_sockets() -> Tuple[Socket, ...]:
+def _list_listening_sockets() -> tuple[Socket, ...]:
     found = {Socket(*where, port_holders.program(pid)) for where, pid in ports.sockets()}
     return tuple(sorted(found, key=lambda socket: (socket.port, socket.address)))
 
 
-def _read_file_limit(host: Host) -> Optional[int]:
+def _read_file_limit(host: Host) -> int | None:
     with contextlib.suppress(ObserveError):
         limits = host.read(Path(f"/proc/{daemon_pid(host)}/limits"))
         if limits:
@@ -188,7 +187,7 @@ def _read_file_limit(host: Host) -> Optional[int]:
     return None
 
 
-def _read_programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
+def _read_programs(used: Used, host: Host) -> dict[str, tuple[Program, ...]]:
     """Return the programs in use, by usual name. For containers, this is the one that a command on this machine would use."""
     found = {}
     for system in SYSTEMS:
@@ -200,9 +199,9 @@ def _read_programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
     return found
 
 
-def _ask_systems(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
+def _ask_systems(agent: AgentFacts, used: Used, host: Host) -> dict[str, Finding]:
     """Return the findings of the own doctor.py of each system in use."""
-    found: Dict[str, Finding] = {}
+    found: dict[str, Finding] = {}
     for name in set(agent.systems) & set(find_systems(PART)):
         finding = load_part(name, PART).examine(used.resources.get(name, ()), agent.kind, host)
         if finding is not None:
@@ -227,7 +226,7 @@ def _list_secret_files(folders: Sequence[Path], named: Sequence[str]) -> Iterato
             yield Kept(path, mode & 0o7777, is_open(mode), secret)
 
 
-def _find_absent_packages() -> Dict[str, Tuple[str, ...]]:
+def _find_absent_packages() -> dict[str, tuple[str, ...]]:
     found = {
         name: tuple(package for package in load_system(name).requires.packages if importlib.util.find_spec(package) is None)
         for name in SYSTEMS
@@ -242,7 +241,7 @@ def _read_followers(host: Host) -> Iterator[Watcher]:
             yield Watcher(str(file), seen.pid, seen.pid > 0 and host.alive(seen.pid), seen.looked_at, troubles(seen))
 
 
-def _read_kernel_settings(host: Host) -> Dict[str, str]:
+def _read_kernel_settings(host: Host) -> dict[str, str]:
     found = {}
     for name, file in KERNEL.items():
         with contextlib.suppress(ObserveError):

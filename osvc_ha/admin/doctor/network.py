@@ -8,7 +8,9 @@ from contextlib import suppress
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
 from pathlib import Path
-from typing import Dict, Optional
+
+lazy import requests
+lazy from urllib3.exceptions import InsecureRequestWarning
 
 from osvc_ha.admin.doctor.facts import Bounds, Links
 from osvc_ha.agents import raw
@@ -27,7 +29,7 @@ from osvc_ha.plugins.sentinel.endpoints import resolve
 # Reads how far the other nodes are, and whether packets of the full size reach them.
 
 # By family: the level and the option that tell a route's MTU, and the bytes of the headers of a ping.
-MTU: Dict[int, tuple[int, int, int]] = {socket.AF_INET: (socket.IPPROTO_IP, 14, 28), socket.AF_INET6: (socket.IPPROTO_IPV6, 24, 48)}
+MTU: dict[int, tuple[int, int, int]] = {socket.AF_INET: (socket.IPPROTO_IP, 14, 28), socket.AF_INET6: (socket.IPPROTO_IPV6, 24, 48)}
 PING_SECONDS = 3.0
 
 
@@ -41,7 +43,7 @@ def read_links(cluster: Cluster, host: Host) -> Links:
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})
 
 
-def _find_vanishing_mtu(address: str, host: Host) -> Optional[int]:
+def _find_vanishing_mtu(address: str, host: Host) -> int | None:
     """Return the route's MTU, if small packets arrive and those of that size vanish; else None. Also None without ping."""
     with suppress(OSError, HaError):
         family, where = resolve(address, 9)
@@ -71,15 +73,12 @@ def _find_vanishing_mtu(address: str, host: Host) -> Optional[int]:
 SECONDS = 2.0
 
 
-def read_clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
+def read_clock_of_v3(peer: str, port: int, host: Host) -> Bounds | None:
     """Read a peer's clock from the Date header of its listener. Works only in the main thread, because the deadline is a signal.
 
     A signal is needed because the client's own time-out starts anew with every byte. The date has whole seconds. The certificate is not
     checked: nothing secret is sent, and only the date is used.
     """
-    import requests
-    from urllib3.exceptions import InsecureRequestWarning
-
     began = host.now()
     try:
         with warnings.catch_warnings():
@@ -89,12 +88,12 @@ def read_clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
                 session.trust_env = False
                 answer = session.head(f"https://{peer}:{port}/", verify=False, timeout=SECONDS)
         moment = parsedate_to_datetime(answer.headers["Date"]).timestamp()
-    except (TooLate, OSError, KeyError, TypeError, ValueError):
+    except TooLate, OSError, KeyError, TypeError, ValueError:
         return None
     return (moment - host.now(), moment + 1.0 - began)
 
 
-def read_clock_of_v2(peer: str, socket: Path, host: Host) -> Optional[Bounds]:
+def read_clock_of_v2(peer: str, socket: Path, host: Host) -> Bounds | None:
     """Read a peer's clock from the time stamp of its statistics. socket: our own agent's, which forwards the question."""
     began = host.now()
     try:

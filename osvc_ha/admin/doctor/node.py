@@ -6,7 +6,6 @@ import shlex
 import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Boot, Taken
 from osvc_ha.admin.doctor.used import Keywords, Used
@@ -30,12 +29,12 @@ UDP = (Path("/proc/net/udp"), Path("/proc/net/udp6"))
 # A name that no container has. Only the form of Podman's answer matters.
 
 
-def find_taken_ports(used: Used, host: Host) -> Tuple[Taken, ...]:
+def find_taken_ports(used: Used, host: Host) -> tuple[Taken, ...]:
     """Return the ports of our servers that a systemd unit uses: those of resources here, else the default ones."""
     found = []
     for system in map(load_system, SYSTEMS):
         here = used.services.get(system.name, {})
-        wanted: list[Tuple[Optional[str], Keywords]]
+        wanted: list[tuple[str | None, Keywords]]
         if here:
             wanted = [(path, keywords) for path, several in here.items() for keywords in several if launches_server(keywords)]
         else:
@@ -72,7 +71,7 @@ def runs_packages(keywords: Keywords) -> bool:
     return launches_server(keywords) and not keywords.get("image")
 
 
-def find_loopback_name(host: Host, address: Optional[str] = None) -> Optional[Tuple[str, str]]:
+def find_loopback_name(host: Host, address: str | None = None) -> tuple[str, str] | None:
     """Return the line of /etc/hosts that maps this node's name to a loopback address, and the command that changes it; None without one.
 
     address: the node's address for the other nodes, if it is known.
@@ -100,7 +99,7 @@ def _read_hosts_lines(host: Host) -> Iterator[str]:
         return
 
 
-def _find_first_address(host: Host) -> Optional[str]:
+def _find_first_address(host: Host) -> str | None:
     try:
         words = host.run(["hostname", "-I"]).out.split()
     except ApplyError:
@@ -108,7 +107,7 @@ def _find_first_address(host: Host) -> Optional[str]:
     return words[0] if words else None
 
 
-def read_udp_ports(host: Host) -> FrozenSet[int]:
+def read_udp_ports(host: Host) -> frozenset[int]:
     """Return the UDP ports in use. ObserveError when they cannot be read."""
     tables = [host.read(path) for path in UDP]
     if tables[0] is None:
@@ -128,7 +127,7 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
     peers = [name for name in agent.nodes if name != agent.local]
     refusals = of_each(lambda name: _find_ssh_refusal(name, host), peers)
     shown = _read_output(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
-    unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
+    unit: dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
     active = _read_output(
         ("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{vpn}.service" for vpn in VPNS)), host
     )
@@ -144,7 +143,7 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
     )
 
 
-def _find_ssh_refusal(node: str, host: Host) -> Optional[str]:
+def _find_ssh_refusal(node: str, host: Host) -> str | None:
     """Return why root does not reach a node by ssh; None if it does."""
     try:
         done = host.run(ssh.spell_command(node, ["true"]), SECONDS)

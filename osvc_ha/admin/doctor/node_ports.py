@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import List
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.facts import NodePorts, OpenService
@@ -37,7 +36,7 @@ def read_node_ports(cluster: Cluster, host: Host) -> NodePorts:
     return NodePorts(tuple(unlabelled), mistakes, unenforced)
 
 
-def _find_unlabelled(service: Object, listeners: Sequence[Listener]) -> List[str]:
+def _find_unlabelled(service: Object, listeners: Sequence[Listener]) -> list[str]:
     """Return the node ports that the label lacks. A port that is also a listener's has to stay open for its clients."""
     labelled = read_words(service, NODES_ONLY)
     own = (listener for listener in listeners if listener.path == service.path and not listener.target_host)

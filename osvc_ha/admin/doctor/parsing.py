@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
+from typing import Any
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Bounds, NodeFacts
 from osvc_ha.admin.install.settings import read_arbitrators
@@ -70,7 +70,7 @@ def find_longest_timeout(config: Sections, local: str) -> float:
     return max(timeouts, default=Heartbeat().timeout)
 
 
-def _find_better_flex_min(service: Object) -> Optional[int]:
+def _find_better_flex_min(service: Object) -> int | None:
     """Return the majority, for a service of ours that runs on all its nodes and has another flex_min; else None."""
     if has_table(service) or find_network(service):
         # Each instance serves its own node, and no service names these in `parents`.
@@ -104,7 +104,7 @@ def _is_podman(owner: Object, keys: Mapping[str, str]) -> bool:
     return keys.get("type") == "podman" and not is_on(owner, keys, "disable")
 
 
-def _find_native_resources(config: Sections, types: Collection[str]) -> Dict[str, str]:
+def _find_native_resources(config: Sections, types: Collection[str]) -> dict[str, str]:
     """Map each resource to type, without resources that run inside a container or virtual machine of the service."""
     return {
         rid: keys["type"]
@@ -159,14 +159,14 @@ def _parse_node_of_v2(node: NodeFacts, entry: Mapping[str, Any]) -> NodeFacts:
     return replace(node, version=str(entry.get("agent", "")), votes=_parse_votes(entry.get("arbitrators")))
 
 
-def _parse_votes(reported: object) -> Optional[Dict[str, str]]:
+def _parse_votes(reported: object) -> dict[str, str] | None:
     """Map each arbitrator to its state. Both agents report only the arbitrators that they ask. 2.1 uses the section's full name."""
     if not isinstance(reported, Mapping):
         return None
     return {str(name).rpartition("#")[2]: str(report.get("status", "")) for name, report in reported.items() if isinstance(report, Mapping)}
 
 
-def _parse_resources(services: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, Dict[str, FrozenSet[str]]]:
+def _parse_resources(services: Mapping[str, Mapping[str, Any]], local: str) -> dict[str, dict[str, frozenset[str]]]:
     """Map node -> service -> the resources of its instance, if that was evaluated with this node's config.
 
     services: each node's, as it reports them.
@@ -184,7 +184,7 @@ def _parse_resources(services: Mapping[str, Mapping[str, Any]], local: str) -> D
     }
 
 
-def _list_instances(services: Mapping[str, Any], node: str) -> Iterator[Tuple[str, Mapping[str, Any], Mapping[str, Any]]]:
+def _list_instances(services: Mapping[str, Any], node: str) -> Iterator[tuple[str, Mapping[str, Any], Mapping[str, Any]]]:
     """Yield (full path, the node's information about the config, the status)."""
     where = f"agent 2.1 status: monitor.nodes.{node}.services"
     configs = some(services, where, "config")
@@ -230,14 +230,14 @@ def _parse_node_of_v3(node: NodeFacts, entry: Mapping[str, Any], where: str) -> 
 
 def add_clocks(facts: AgentFacts, clocks: Mapping[str, Bounds]) -> AgentFacts:
     """Add the clocks of the peers."""
-    nodes: Dict[str, NodeFacts] = {name: replace(node, clock=clocks.get(name, node.clock)) for name, node in facts.nodes.items()}
+    nodes: dict[str, NodeFacts] = {name: replace(node, clock=clocks.get(name, node.clock)) for name, node in facts.nodes.items()}
     return replace(facts, nodes=nodes)
 
 
-def parse_hard_limit(limits: str) -> Optional[int]:
+def parse_hard_limit(limits: str) -> int | None:
     """Return the hard limit of open files, from the text of /proc/<pid>/limits."""
     for line in limits.splitlines():
         if line.startswith("Max open files"):
-            value: Tuple[str, ...] = tuple(line.split())
+            value: tuple[str, ...] = tuple(line.split())
             return 1 << 30 if value[4] == "unlimited" else int(value[4])
     return None

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import List
 
 from osvc_ha.admin.doctor import examine
 from osvc_ha.admin.doctor.fixing import Findings
@@ -47,7 +46,7 @@ def plan_resources(templates: Sequence[str], host: Host) -> Used:
 
 
 @answerable
-def list_failed_checks(host: Host, templates: Sequence[str]) -> List[str]:
+def list_failed_checks(host: Host, templates: Sequence[str]) -> list[str]:
     """Return what this node lacks for these templates, each with its fix."""
     facts = gather(host, options.read_keywords(None, host), plan_resources(templates, host))
     findings = (finding for _, finding in examine(facts, programs_only=True))

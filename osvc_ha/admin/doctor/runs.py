@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.admin.doctor.facts import Run
 from osvc_ha.agents.moments import moment
@@ -19,7 +19,7 @@ from osvc_ha.planner.errors import HaError
 OURS = re.compile(r"status_schedule|task#.*\.schedule")
 
 
-def read_runs(cluster: Cluster, host: Host) -> Optional[Tuple[Run, ...]]:
+def read_runs(cluster: Cluster, host: Host) -> tuple[Run, ...] | None:
     """Return the next runs on this node; None if the agent does not tell them."""
     paths = [path for path, service in cluster.objects_here().items() if list_resources(service.config)]
     if not paths:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.backup_verdict import MAX_AGE
@@ -21,7 +20,7 @@ READ = (MAX_AGE, "metrics_dir", *MARKS)
 REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 
-def find_unused_values(cluster: Cluster) -> Tuple[str, ...]:
+def find_unused_values(cluster: Cluster) -> tuple[str, ...]:
     """Return a sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
     ours = (service for _, service in sorted(cluster.objects.items()) if list_resources(service.config))
     return tuple(sentence for service in ours for sentence in _describe_unused_values(service))

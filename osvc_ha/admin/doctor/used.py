@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
-from typing import Dict, List, Tuple
 
 from osvc_ha.admin.doctor.parsing import SECRET_KEYS
 from osvc_ha.agents.siblings import list_resources, read_keywords
@@ -28,19 +27,19 @@ class Used:
     """
 
     settings: Settings
-    resources: Mapping[str, Tuple[Keywords, ...]] = field(default_factory=dict)
+    resources: Mapping[str, tuple[Keywords, ...]] = field(default_factory=dict)
     untold: Mapping[str, str] = field(default_factory=dict)
-    services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]] = field(default_factory=dict)
+    services: Mapping[str, Mapping[str, tuple[Keywords, ...]]] = field(default_factory=dict)
 
     def by_command(self, system: str) -> Keywords:
         """Return the keywords that a command would use for this system."""
         return _add_defaults(system, self.settings.get(system, {}))
 
-    def all_of(self, system: str) -> Tuple[Keywords, ...]:
+    def all_of(self, system: str) -> tuple[Keywords, ...]:
         """Return the keywords of each resource of this system, or those of a command if there is none."""
         return self.resources.get(system) or (self.by_command(system),)
 
-    def secret_files(self) -> Tuple[str, ...]:
+    def secret_files(self) -> tuple[str, ...]:
         """Return the password and key files in all of these keywords."""
         every = (*self.settings.values(), *(keywords for found in self.resources.values() for keywords in found))
         return tuple(value for keywords in every for key, value in keywords.items() if value and key.endswith(SECRET_KEYS))
@@ -53,8 +52,8 @@ def read_used_keywords(
 
     systems: the systems to read.
     """
-    services: Dict[str, Dict[str, List[Keywords]]] = {}
-    untold: Dict[str, str] = {}
+    services: dict[str, dict[str, list[Keywords]]] = {}
+    untold: dict[str, str] = {}
     # Only services with this node in their scope have a config here.
     for path, service in sorted(cluster.objects_here().items()):
         for rid, system in list_resources(service.config).items():

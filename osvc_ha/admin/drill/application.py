@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Set, Tuple
 
 from osvc_ha.agents.steps import read_steps
 from osvc_ha.cluster.types import Object
@@ -40,8 +39,8 @@ def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:
 
     Each follower logs a loss once, and the first of them counts. A second line in one log is another loss, however soon it comes.
     """
-    began: Dict[str, float] = {}
-    witnesses: Dict[str, Set[Path]] = {}
+    began: dict[str, float] = {}
+    witnesses: dict[str, set[Path]] = {}
     for at, text, log in sorted(_read_losses(logs)):
         if text not in began or at - began[text] > PAUSE or log in witnesses[text]:
             began[text] = at
@@ -50,7 +49,7 @@ def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:
         witnesses[text].add(log)
 
 
-def _read_losses(logs: Sequence[Path]) -> Iterator[Tuple[float, str, Path]]:
+def _read_losses(logs: Sequence[Path]) -> Iterator[tuple[float, str, Path]]:
     for log in logs:
         for line in filter(re.compile(LOST.format(r"\S+")).search, last_lines(log)):
             with suppress(ValueError):

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
 from osvc_ha.host import Host
@@ -33,8 +33,8 @@ class Traffic:
     """Runs a writer and a reader while the context lasts. Times are those of time.monotonic, which no change of the clock moves."""
 
     def __init__(self, load: Load, rate: float) -> None:
-        self.writes: List[Op] = []
-        self.reads: List[Op] = []
+        self.writes: list[Op] = []
+        self.reads: list[Op] = []
         self.stale = 0
         self.last_error = ""
         self._load = load
@@ -69,7 +69,7 @@ class Traffic:
         if max(store.newest(1), default=0) < due:
             self.stale += 1
 
-    def _repeat_operation(self, operate: Callable[[DrillClient, int], None], ops: List[Op]) -> None:
+    def _repeat_operation(self, operate: Callable[[DrillClient, int], None], ops: list[Op]) -> None:
         while not self._ended.wait(self._pause):
             began = time.monotonic()
             try:
@@ -96,7 +96,7 @@ class Writers(NamedTuple):
 
 
 @answerable
-def hold_fault(host: Host, where: Whereabouts, order: Order, writers: Optional[Writers]) -> None:
+def hold_fault(host: Host, where: Whereabouts, order: Order, writers: Writers | None) -> None:
     """Make a fault on this node at the caller's word, and undo it. Then remove what the clients have written."""
     target = open_target(where)
     tidy = None
@@ -193,7 +193,7 @@ def _await_serving(target: Target, traffic: Traffic, seconds: float) -> bool:
     return target.host.wait(lambda: traffic.flows(since), CALM + seconds)
 
 
-def _count_lost_writes(load: Load, writer: Ledger) -> Optional[int]:
+def _count_lost_writes(load: Load, writer: Ledger) -> int | None:
     """Return the number of acknowledged writes that are missing; None if they cannot be read."""
     with suppress(HaError), load.opened() as store:
         # A write that was sent again may be there several times.

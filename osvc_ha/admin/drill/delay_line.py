@@ -16,7 +16,6 @@ import select
 import struct
 import sys
 import time
-from typing import Dict, List, Tuple
 
 DEVICE = "/dev/net/tun"
 # linux/if_tun.h: TUNSETIFF, and IFF_TUN | IFF_NO_PI.
@@ -25,7 +24,7 @@ FLAGS = 0x1001
 OBSERVER = 254
 # Of the delay.
 JITTER = 0.05
-Way = Tuple[int, int]
+Way = tuple[int, int]
 
 
 def open_device(name: str) -> int:
@@ -40,9 +39,9 @@ class Line:
 
     def __init__(self, count: int) -> None:
         self._ends = [open_device(f"far{number}") for number in range(count)]
-        self._ways: Dict[Way, Tuple[float, float]] = {}
-        self._last: Dict[Way, float] = {}
-        self._packets: List[Tuple[float, int, int, bytes]] = []
+        self._ways: dict[Way, tuple[float, float]] = {}
+        self._last: dict[Way, float] = {}
+        self._packets: list[tuple[float, int, int, bytes]] = []
         self._order = itertools.count()
 
     def run(self) -> None:

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from functools import partial
-from typing import Deque, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.drill.delay_line import open_device
 from osvc_ha.admin.install.settings import is_guarded
@@ -102,7 +102,7 @@ def _run_command(host: Host, command: str, text: str = "") -> None:
 
 
 def _send_later(device: int, ended: threading.Event) -> None:
-    held: Deque[Tuple[float, bytes]] = deque()
+    held: deque[tuple[float, bytes]] = deque()
     while held or not ended.is_set():
         wait = max(0.0, held[0][0] - time.monotonic()) if held else DELAY
         readable, _, _ = select.select([device], [], [], wait)
@@ -135,7 +135,7 @@ class Order(NamedTuple):
 
     kind: str
     node: str
-    peers: Tuple[str, ...]
+    peers: tuple[str, ...]
     seconds: int
 
     def __str__(self) -> str:

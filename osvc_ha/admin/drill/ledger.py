@@ -15,7 +15,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, replace
 from enum import Enum
-from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 
@@ -64,7 +63,7 @@ class Op:
         return f"{self.number} {self.at:.6f} {self.latency:.6f} {self.outcome.value} {int(self.unknown)} {self.role or '-'}\n"
 
 
-def parse_ops(text: str) -> Tuple[Op, ...]:
+def parse_ops(text: str) -> tuple[Op, ...]:
     """Return the operations of a client's file. A last line still being written is left for the next reading."""
     return tuple(_parse_op(line) for line in text.splitlines(keepends=True) if line.endswith("\n"))
 
@@ -82,7 +81,7 @@ class Ledger:
     """One client's operations in order of start, over ``since``..``until`` (seconds since the epoch)."""
 
     client: str
-    ops: Tuple[Op, ...]
+    ops: tuple[Op, ...]
     since: float
     until: float
     writes: bool = True
@@ -110,7 +109,7 @@ class Ledger:
         return frozenset(op.number for op in self.ops if op.unknown and self.writes)
 
     @property
-    def failed(self) -> Tuple[Op, ...]:
+    def failed(self) -> tuple[Op, ...]:
         """Every operation without success, including the unknown ones."""
         return tuple(op for op in self.ops if not op.ok)
 
@@ -135,7 +134,7 @@ class Ledger:
                 last = op.at
         return max(longest, self.until - last)
 
-    def first_ok_after(self, moment: float) -> Optional[float]:
+    def first_ok_after(self, moment: float) -> float | None:
         """Return when the first success that began at or after ``moment`` was answered, None if there was none."""
         return next((op.end for op in self.ops if op.ok and op.at >= moment), None)
 
@@ -154,13 +153,13 @@ class Summary:
     """
 
     clients: int
-    outage_reconnecting: Optional[float]
-    outage_persistent: Optional[float]
+    outage_reconnecting: float | None
+    outage_persistent: float | None
     stall: float
     failed: int
     acked: int
     unknown: int
-    lost: Optional[int]
+    lost: int | None
     misrouted: int
     outcomes: Mapping[str, int]
 
@@ -170,7 +169,7 @@ class Summary:
         return max(self.outage_reconnecting or 0.0, self.outage_persistent or 0.0)
 
 
-def summarise(ledgers: Sequence[Ledger], survivors: Optional[Mapping[str, AbstractSet[int]]] = None) -> Summary:
+def summarise(ledgers: Sequence[Ledger], survivors: Mapping[str, AbstractSet[int]] | None = None) -> Summary:
     """Add up clients. ``survivors``: per client, the numbers that the final master holds.
 
     ConfigError when a writer is missing from ``survivors``: silence would count as no loss.

@@ -6,7 +6,9 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import List, NamedTuple, Tuple, Type
+from typing import NamedTuple
+
+lazy import requests
 
 from osvc_ha.host import Host
 from osvc_ha.machine.dialogues import Dialogue, await_word, send_note
@@ -29,7 +31,7 @@ class Load(NamedTuple):
     option: str
     where: str
     open: Callable[[float], DrillClient]
-    errors: Tuple[Type[Exception], ...] = ()
+    errors: tuple[type[Exception], ...] = ()
     writes: bool = True
 
     @contextmanager
@@ -79,8 +81,6 @@ def make_volume_load(target: Target, mount: Path, victim: str) -> Load:
 
 class _Page:
     def __init__(self, url: str, seconds: float) -> None:
-        import requests
-
         self._session = requests.Session()
         self._url = url
         self._seconds = seconds
@@ -106,11 +106,11 @@ class _File:
         self._server = server
         self._is_ready = False
 
-    def _ask(self, word: str, number: int = 0) -> List[int]:
+    def _ask(self, word: str, number: int = 0) -> list[int]:
         if not self._is_ready:
             self._is_ready = self._server.hear(bool)
         self._server.tell(f"{word} {number}")
-        return self._server.hear(List[int])
+        return self._server.hear(list[int])
 
     def prepare(self) -> None:
         self._ask("prepare")
@@ -137,7 +137,7 @@ def serve_file(host: Host, mount: Path) -> None:
         send_note(_operate_on_file(mount, word, int(number)))
 
 
-def _operate_on_file(mount: Path, word: str, number: int) -> List[int]:
+def _operate_on_file(mount: Path, word: str, number: int) -> list[int]:
     """Return the numbers that were asked for. The file is open only for a moment, so that OpenSVC can unmount."""
     file = mount / SCRATCH
     text = b""

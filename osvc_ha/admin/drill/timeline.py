@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.host import Host
@@ -49,7 +49,7 @@ class Event(NamedTuple):
 class Told(NamedTuple):
     """Holds a node's events, and what its clock has shown after reading them."""
 
-    events: List[Event]
+    events: list[Event]
     now: float
 
 
@@ -60,7 +60,7 @@ def tell_events(host: Host, where: Whereabouts) -> Told:
     return Told(own_events(open_target(where), where.node, followers), host.now())
 
 
-def own_events(target: Target, node: str, followers: str) -> List[Event]:
+def own_events(target: Target, node: str, followers: str) -> list[Event]:
     """Read the events from this node's logs. followers: a pattern for theirs."""
     found = list(_read_server_events(load_drill(target.system.name), target.config, node)) if target.system else []
     service = target.read().object(target.path)
@@ -107,11 +107,11 @@ def _parse_follower_events(node: str, at: float, logger: str, text: str, placed:
         yield Event(at, node, "", text)
 
 
-def gather_events(target: Target) -> Tuple[List[Event], List[str]]:
+def gather_events(target: Target) -> tuple[list[Event], list[str]]:
     """Return those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
     notes = []
 
-    def ask(node: str) -> List[Event]:
+    def ask(node: str) -> list[Event]:
         try:
             told = target.reach(node, NODE_SECONDS).ask(tell_events, target.locate(node))
         except HaError as error:
@@ -126,7 +126,7 @@ def gather_events(target: Target) -> Tuple[List[Event], List[str]]:
     return sorted(event for events in of_each(ask, target.read().object(target.path).scope).values() for event in events), sorted(notes)
 
 
-def select_last_failover(events: Sequence[Event]) -> List[Event]:
+def select_last_failover(events: Sequence[Event]) -> list[Event]:
     """Return the events around the last promotion, or the last start of an application."""
     times = [event.at for event in events if event.stage in ("promoted", STARTED)]
     if not times:

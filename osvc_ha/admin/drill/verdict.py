@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from html import escape
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.admin.drill.ledger import Ledger
 
@@ -21,7 +21,7 @@ svg { overflow: visible } text { fill: currentColor; font-size: 12px } line { st
 polyline { fill: none; stroke: currentColor; stroke-width: 2; vector-effect: non-scaling-stroke }
 .writer { color: #2574d9 } .reader { color: #c76a00; stroke-dasharray: 5 }
 """
-Points = Sequence[Tuple[float, float]]
+Points = Sequence[tuple[float, float]]
 
 
 class Verdict(NamedTuple):
@@ -32,10 +32,10 @@ class Verdict(NamedTuple):
 
     service: str
     fault: str
-    leaders: Tuple[str, str]
+    leaders: tuple[str, str]
     outage: Mapping[str, float]
     acknowledged: int
-    lost: Optional[int]
+    lost: int | None
     stale_reads: int
     lacks: str
     events: Sequence[Event]
@@ -48,20 +48,20 @@ class Verdict(NamedTuple):
         return self.lost == 0 and not self.lacks
 
     @property
-    def stages(self) -> Dict[str, float]:
+    def stages(self) -> dict[str, float]:
         """Map each stage to when it was first reached."""
-        found: Dict[str, float] = {}
+        found: dict[str, float] = {}
         for event in self.events:
             # After a planned move the old server ends, which is noticed, too.
             if event.stage and not ("promoted" in found and event.stage in ("noticed", "asked")):
                 found.setdefault(event.stage, event.at)
         return found
 
-    def document(self) -> Dict[str, Any]:
+    def document(self) -> dict[str, Any]:
         """Return the document for ``--format json``."""
         return {**self._asdict(), "events": [event._asdict() for event in self.events], "stages": self.stages, "passed": self.passed}
 
-    def rows(self) -> Iterator[Tuple[str, str]]:
+    def rows(self) -> Iterator[tuple[str, str]]:
         """Yield the rows for people."""
         why = self.lacks or "acknowledged writes are missing"
         yield "verdict", "passed" if self.passed else f"failed: {why}"
@@ -85,7 +85,7 @@ class Verdict(NamedTuple):
 """
 
 
-def count_rates(ledger: Ledger, zero: float) -> List[Tuple[float, float]]:
+def count_rates(ledger: Ledger, zero: float) -> list[tuple[float, float]]:
     """Return (seconds since zero, successes a second), in whole steps."""
     counts = Counter(int((op.end - ledger.since) / STEP) for op in ledger.ops if op.ok)
     steps = range(int((ledger.until - ledger.since) / STEP))

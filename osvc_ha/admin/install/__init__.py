@@ -7,8 +7,8 @@ docs/install.md lists what is installed where.
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Callable, Dict, Optional, Tuple
 
 from osvc_ha import __version__
 from osvc_ha.admin.install import client, drivers
@@ -31,8 +31,8 @@ class Node:
     """This machine: its paths, its agent's ``om``, and agent 2.1's Python."""
 
     places: Places
-    om: Optional[Om]
-    python: Optional[AgentPython]
+    om: Om | None
+    python: AgentPython | None
     host: Host
 
     @property
@@ -49,13 +49,13 @@ class Answer:
     """
 
     steps: Plan
-    foreign: Tuple[str, ...]
-    drivers: Dict[str, str]
-    notes: Tuple[str, ...] = ()
+    foreign: tuple[str, ...]
+    drivers: dict[str, str]
+    notes: tuple[str, ...] = ()
     silent: bool = False
 
     @property
-    def broken(self) -> Tuple[str, ...]:
+    def broken(self) -> tuple[str, ...]:
         """Drivers that agent 2.1 cannot import. It would silently drop their resources."""
         return tuple(f"{name}: agent 2.1 cannot import it: {error}" for name, error in self.drivers.items() if error)
 
@@ -122,7 +122,7 @@ def _observe(node: Node, wanted: Desired) -> Actual:
     return replace(actual, drivers=_find_import_errors(node)) if ready else actual
 
 
-def _find_import_errors(node: Node) -> Dict[str, str]:
+def _find_import_errors(node: Node) -> dict[str, str]:
     return drivers.find_import_errors(node.python, node.places.drivers, node.host) if node.python else {}
 
 
@@ -134,21 +134,21 @@ def _make_answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> An
     return Answer(steps, describe_foreign_files(actual, wanted, node.places), dict(actual.drivers), reported, bool(actual.silence))
 
 
-def links_to_make(node: Node) -> Tuple[str, ...]:
+def links_to_make(node: Node) -> tuple[str, ...]:
     """Return the missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
     wanted = _choose_desired(node, False)
     actual = client.observe(node.places, None, node.host)
     return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *describe_foreign_files(actual, wanted, node.places))
 
 
-def driver_state(node: Node) -> Tuple[Optional[Dict[str, str]], Optional[str]]:
+def driver_state(node: Node) -> tuple[dict[str, str] | None, str | None]:
     """Return agent 2.1's import errors by driver (None with another agent), and a reason to restart its daemon. May raise ObserveError."""
     if node.python is None:
         return None, None
     return drivers.find_import_errors(node.python, node.places.drivers, node.host), _describe_old_daemon(node)
 
 
-def _describe_old_daemon(node: Node) -> Optional[str]:
+def _describe_old_daemon(node: Node) -> str | None:
     """Return a sentence if the daemon of agent 2.1 still uses older drivers; else None.
 
     It imports a service's drivers when it first loads the service's config, and keeps them until it ends (utilities/drivers.py:
@@ -164,7 +164,7 @@ def _describe_old_daemon(node: Node) -> Optional[str]:
         started = float(feed.status["listener"]["created"])
         reported = feed.status["monitor"]["nodes"][local_name()]["services"]["config"]
         edited = {full_path(path): float(about["updated"]) for path, about in reported.items()}
-    except (HaError, KeyError, TypeError, ValueError):
+    except HaError, KeyError, TypeError, ValueError:
         # Without a running daemon there is no old driver in memory.
         return None
     links = (node.places.agent_root / "osvc_ha", *(node.places.site / name for name in node.places.drivers))

@@ -7,7 +7,6 @@ import stat
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.admin.install.drivers import list_users
 from osvc_ha.admin.install.plan import list_wanted_links
@@ -19,7 +18,7 @@ from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Step
 
 
-def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
+def observe(places: Places, om: Om | None, host: Host) -> Actual:
     """Return the present state. ObserveError when a path cannot be read. An agent that does not answer is no error."""
     paths = {*map(Path, list_wanted_links(places)), *_list_our_links(places)}
     entries = {str(path): look_at_path(path) for path in sorted(paths)}
@@ -38,14 +37,14 @@ def look_at_path(path: Path) -> Found:
         mode = path.lstat().st_mode
         if stat.S_ISLNK(mode):
             return Found("link", os.readlink(path))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return Found("absent")
     except OSError as error:
         raise ObserveError(f"{path}: cannot be read: {error.strerror}") from error
     return Found("directory" if stat.S_ISDIR(mode) else "file")
 
 
-def _list_our_links(places: Places) -> Tuple[Path, ...]:
+def _list_our_links(places: Places) -> tuple[Path, ...]:
     """Return every link in directories that only osvc_ha uses, and every link to one of its drivers, also from other versions."""
     folders = [places.stable / "bin", places.stable / "hooks", *(places.stable / "service_templates" / version for version in ("2.1", "3"))]
     found = [path for folder in folders for path in _list_entries(folder) if path.is_symlink()]
@@ -55,10 +54,10 @@ def _list_our_links(places: Places) -> Tuple[Path, ...]:
     return tuple(found)
 
 
-def _list_entries(folder: Path) -> Tuple[Path, ...]:
+def _list_entries(folder: Path) -> tuple[Path, ...]:
     try:
         return tuple(sorted(folder.iterdir()))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ()
     except OSError as error:
         raise ObserveError(f"{folder}: cannot be read: {error.strerror}") from error
@@ -76,7 +75,7 @@ def _read_agent(om: Om, unlinked: Sequence[str], host: Host) -> Agent:
     return replace(agent, others=others, driverless=list_users(cluster, unlinked))
 
 
-def apply(step: Step, places: Places, om: Optional[Om]) -> None:
+def apply(step: Step, places: Places, om: Om | None) -> None:
     """Take one step. ApplyError contains the message of the system or of ``om``."""
     if step.do in FILES:
         try:
@@ -144,7 +143,7 @@ def _remove_if_empty(folder: Path) -> bool:
     return True
 
 
-FILES: Dict[str, Callable[[Path, Mapping[str, str], Places], None]] = {
+FILES: dict[str, Callable[[Path, Mapping[str, str], Places], None]] = {
     "link": _make_link,
     "executable": _make_executable,
     "unlink": _remove_link,

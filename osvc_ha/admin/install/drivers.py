@@ -10,7 +10,6 @@ import json
 import math
 from collections.abc import Iterable, Mapping
 from pathlib import Path, PurePath
-from typing import Dict, Tuple
 
 from osvc_ha.admin.install.places import AgentPython
 from osvc_ha.cluster.types import Cluster
@@ -33,7 +32,7 @@ print(json.dumps(told))
 """
 
 
-def find_import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Dict[str, str]:
+def find_import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> dict[str, str]:
     """Map driver (``resource/app/haredis.py``) -> its import error in the agent's Python, "" if it has none.
 
     ObserveError when that Python does not run.
@@ -53,12 +52,12 @@ def find_import_errors(python: AgentPython, drivers: Iterable[str], host: Host) 
     return {name: str(reported.get(module, "not tried")) for module, name in modules.items()}
 
 
-def list_types(drivers: Iterable[str]) -> Tuple[str, ...]:
+def list_types(drivers: Iterable[str]) -> tuple[str, ...]:
     """Return the values of ``type =`` for these drivers."""
     return tuple(PurePath(name).stem for name in drivers)
 
 
-def list_users(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
+def list_users(cluster: Cluster, drivers: Iterable[str]) -> tuple[str, ...]:
     """Return the objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
     types = set(list_types(drivers))
     return tuple(
@@ -68,7 +67,7 @@ def list_users(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
     )
 
 
-def select_known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> Tuple[str, ...]:
+def select_known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> tuple[str, ...]:
     """Return the objects that the agent knew before the drivers ``changed``. Its daemon still has their older drivers.
 
     edited: path -> time of the last change of its config. var: the agent's directory for objects. Times in seconds since the epoch.

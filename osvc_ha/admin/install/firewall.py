@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import List
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents.closing import read_restrictions
@@ -66,7 +65,7 @@ def take_step(step: Step, host: Host) -> None:
         raise ApplyError(f"{error.filename}: {error.strerror}") from error
 
 
-def _read_restrictions(host: Host) -> List[Restriction]:
+def _read_restrictions(host: Host) -> list[Restriction]:
     try:
         return read_restrictions(Source(None, "", host).read(), host)[0]
     except HaError:

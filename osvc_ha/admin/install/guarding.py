@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.install import agent_unit, kernel, node_process
 from osvc_ha.admin.install.settings import SET_CLUSTER, SET_NODE, Configs, list_notes, plan_settings
@@ -23,7 +23,7 @@ class Outcome(NamedTuple):
     """The steps that were taken or are to do, and what the operator has to know."""
 
     steps: Plan = ()
-    notes: Tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 def list_missing_parts(agent: str, host: Host) -> Plan:
@@ -66,7 +66,7 @@ def _take_each(steps: Plan, take: Callable[[Step, Host], None], is_dry: bool, ho
     return steps
 
 
-def _read_cluster(host: Host) -> Optional[Cluster]:
+def _read_cluster(host: Host) -> Cluster | None:
     try:
         return Feed(host).read()
     except HaError:
@@ -86,7 +86,7 @@ def _write_settings(steps: Plan, om: Om, is_dry: bool) -> Plan:
     return steps
 
 
-def _release_holds(cluster: Optional[Cluster], agent: str, is_dry: bool, host: Host) -> Outcome:
+def _release_holds(cluster: Cluster | None, agent: str, is_dry: bool, host: Host) -> Outcome:
     """Unfreeze what osvc_ha has frozen. Without a majority, the agent would then start the services of the other nodes."""
     paths: Sequence[str] = sorted(cluster.objects_here()) if cluster else ()
     held = [key for key in (*paths, NODE) if holds.is_held(key)]

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import Callable, FrozenSet, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha import __version__
 from osvc_ha.admin.install import migrations
@@ -27,7 +27,7 @@ SETTLE_SECONDS = 20.0
 class Done(NamedTuple):
     """The numbers of the migrations that this node has had."""
 
-    numbers: Tuple[int, ...]
+    numbers: tuple[int, ...]
 
 
 DONE_FORMAT = Format(Done, 1)
@@ -45,10 +45,10 @@ class Outcome(NamedTuple):
     """The steps that were taken or are to do, and a sentence for each reason for which migrations wait."""
 
     steps: Plan = ()
-    waiting: Tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
 
 
-def list_migrations() -> List[Migration]:
+def list_migrations() -> list[Migration]:
     """Return all migrations, in the order of their numbers."""
     found = []
     for name in sorted(module.name for module in pkgutil.iter_modules(migrations.__path__)):
@@ -57,7 +57,7 @@ def list_migrations() -> List[Migration]:
     return found
 
 
-def list_due(known: Sequence[Migration], host: Host) -> List[Migration]:
+def list_due(known: Sequence[Migration], host: Host) -> list[Migration]:
     """Return the migrations that this node has not had. ConfigError if it has had one of a newer release."""
     done = _read_done(host)
     newest = max((migration.number for migration in known), default=0)
@@ -71,8 +71,8 @@ def list_due(known: Sequence[Migration], host: Host) -> List[Migration]:
 
 def run_migrations(due: Sequence[Migration], has_agent: bool, is_dry: bool, host: Host) -> Outcome:
     """Run each migration that has what it needs. ApplyError names the one that has failed; those before it stay done."""
-    steps: List[Step] = []
-    waiting: List[str] = []
+    steps: list[Step] = []
+    waiting: list[str] = []
     for migration in due:
         if migration.needs is not Needs.NOTHING:
             if not has_agent:
@@ -93,7 +93,7 @@ def run_migrations(due: Sequence[Migration], has_agent: bool, is_dry: bool, host
     return Outcome(tuple(steps), tuple(dict.fromkeys(waiting)))
 
 
-def list_nodes_behind(cluster: Cluster, version: str) -> List[str]:
+def list_nodes_behind(cluster: Cluster, version: str) -> list[str]:
     """Return the other nodes that have another version, or may have one because they are down."""
     behind = []
     for name, node in sorted(cluster.nodes.items()):
@@ -110,7 +110,7 @@ def forget_migrations(host: Host) -> None:
     host.remove(DONE_FILE)
 
 
-def _run_migration(migration: Migration, is_dry: bool, host: Host) -> List[Step]:
+def _run_migration(migration: Migration, is_dry: bool, host: Host) -> list[Step]:
     changes = list(migration.list_changes(host))
     steps = [Step("migrate", change.on, change.why, (("number", str(migration.number)),)) for change in changes]
     if is_dry:
@@ -125,12 +125,12 @@ def _run_migration(migration: Migration, is_dry: bool, host: Host) -> List[Step]
     return steps
 
 
-def _read_done(host: Host) -> FrozenSet[int]:
+def _read_done(host: Host) -> frozenset[int]:
     text = host.read(DONE_FILE)
     return frozenset() if text is None else frozenset(DONE_FORMAT.load(text, DONE_FILE).numbers)
 
 
-def _read_cluster(host: Host) -> Optional[Cluster]:
+def _read_cluster(host: Host) -> Cluster | None:
     try:
         return Feed(host).read()
     except HaError:

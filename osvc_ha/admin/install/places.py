@@ -8,7 +8,6 @@ import sysconfig
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 import osvc_ha
 from osvc_ha.admin.install.state import STABLE, Places
@@ -63,7 +62,7 @@ def find_places() -> Places:
     return Places(program, package, share, (*manual, *files), list_site_drivers(package), command=_choose_command_link())
 
 
-def list_site_drivers(package: Path) -> Dict[str, str]:
+def list_site_drivers(package: Path) -> dict[str, str]:
     """Return the drivers for agent 2.1: ``resource/app/haredis.py`` -> its file below ``package``.
 
     A system without one has the common driver.
@@ -75,20 +74,20 @@ def list_site_drivers(package: Path) -> Dict[str, str]:
     return dict(sorted({**own, **common}.items()))
 
 
-def _list_share_folders(package: Path) -> Tuple[Path, ...]:
+def _list_share_folders(package: Path) -> tuple[Path, ...]:
     # A checkout has newer hooks than the copies of an earlier install.
     checkout = (package.parent,) if (package.parent / "setup.cfg").is_file() else ()
     # As root, Debian's Python installs data in /usr/local, although its prefix is /usr.
     return (*checkout, *(Path(root, "share", "osvc-ha") for root in dict.fromkeys((sysconfig.get_path("data"), sys.prefix))))
 
 
-def _list_program_paths() -> Tuple[Path, ...]:
+def _list_program_paths() -> tuple[Path, ...]:
     # Do not resolve the link: a virtualenv's python links to one without osvc_ha.
     beside = (Path(sys.executable).parent, Path(sysconfig.get_path("scripts")))
     return tuple(folder.absolute() / "osvc-ha" for folder in dict.fromkeys(beside))
 
 
-def _choose_command_link() -> Optional[Path]:
+def _choose_command_link() -> Path | None:
     """Return the path of a link for shells, because a virtualenv is not on PATH. None if a program of that name exists there."""
     ours = COMMAND.is_symlink() and Path(os.readlink(COMMAND)).is_relative_to(STABLE)
     return COMMAND if ours or not os.path.lexists(COMMAND) else None

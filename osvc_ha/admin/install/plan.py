@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path, PurePath
-from typing import Dict, Tuple
 
 from osvc_ha.admin.install.state import BROKEN, EVENTS, HOOK, LABEL, REJOIN, Actual, Desired, Found, Places, rejoin_section
 from osvc_ha.planner.types import Plan, Step
@@ -17,7 +16,7 @@ from osvc_ha.planner.types import Plan, Step
 ABSENT = Found("absent")
 
 
-def list_wanted_links(places: Places) -> Dict[str, str]:
+def list_wanted_links(places: Places) -> dict[str, str]:
     """Map the path of every link that a node needs to its target."""
     links = {places.stable / "bin" / "osvc-ha": places.program}
     links.update({places.stable / name: places.share / name for name in places.files})
@@ -62,7 +61,7 @@ def plan(actual: Actual, wanted: Desired, places: Places) -> Plan:
     return (*reported, *links) if wanted.gone else (*links, *reported, *_recheck_services(actual))
 
 
-def describe_foreign_files(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
+def describe_foreign_files(actual: Actual, wanted: Desired, places: Places) -> tuple[str, ...]:
     """Return a sentence for each foreign file that is in the way, or that an uninstall leaves."""
     reported = []
     for path in wanted.kept:
@@ -75,7 +74,7 @@ def describe_foreign_files(actual: Actual, wanted: Desired, places: Places) -> T
     return tuple(reported)
 
 
-def list_notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
+def list_notes(actual: Actual, wanted: Desired) -> tuple[str, ...]:
     """Return the information for the operator beside the steps."""
     agent = actual.agent
     if actual.silence:
@@ -154,7 +153,7 @@ def _plan_agent_config(actual: Actual, wanted: Desired) -> Iterator[Step]:
 # Summarises an install in a few sentences, with the number of links per directory.
 
 DONE = {"link": "linked", "unlink": "removed"}
-TOLD: Dict[str, str] = {
+TOLD: dict[str, str] = {
     "hook": "wrote {on} in the cluster's config; with it the agents wake the followers",
     "hook-rejoin": "wrote {on} in the cluster's config; it acts when the node process is dead",
     "unhook": "removed {on} from the cluster's config",
@@ -179,7 +178,7 @@ TOLD: Dict[str, str] = {
 }
 
 
-def summarise_steps(steps: Plan, places: Places) -> Tuple[str, ...]:
+def summarise_steps(steps: Plan, places: Places) -> tuple[str, ...]:
     """Return one sentence per kind of step, in the order of the steps."""
     counted = Counter(_describe_step(step, places) for step in steps)
     return tuple(words.format(count=count, s="" if count == 1 else "s") for words, count in counted.items())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from math import ceil
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.install.state import LABEL
 from osvc_ha.cluster.agent_words import spelled
@@ -32,10 +32,10 @@ class Configs(NamedTuple):
     local: str
     shared: Sections
     own: Sections
-    cluster: Optional[Cluster]
+    cluster: Cluster | None
 
 
-def read_arbitrators(config: Sections) -> Dict[str, float]:
+def read_arbitrators(config: Sections) -> dict[str, float]:
     """Map each arbitrator to the seconds that its vote may take."""
     sections = {name.partition("#")[2]: keys for name, keys in config.items() if name.startswith("arbitrator#")}
     return {name: parse_seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in sections.items()}
@@ -82,7 +82,7 @@ def plan_settings(configs: Configs, gone: bool) -> Iterator[Step]:
         yield _make_step(SET_CLUSTER, "cluster.quorum", "true", "without it, both sides of a split run every service")
 
 
-def list_notes(configs: Configs) -> Tuple[str, ...]:
+def list_notes(configs: Configs) -> tuple[str, ...]:
     """Return why quorum stays off, if a later install would turn it on. Without a majority it would stop this node's services."""
     if _lacks_quorum(configs) and not (configs.cluster and configs.cluster.has_majority()):
         return ("cluster.quorum stays off, because this node does not hear a majority; run this again when it does",)
@@ -95,7 +95,7 @@ def _lacks_quorum(configs: Configs) -> bool:
     return "quorum" not in keys and len(keys.get("nodes", "").split()) + len(_list_arbitrators(configs)) >= LEAST_VOTES
 
 
-def _list_arbitrators(configs: Configs) -> Dict[str, float]:
+def _list_arbitrators(configs: Configs) -> dict[str, float]:
     return read_arbitrators({**configs.shared, **configs.own})
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha import PROGRAM
 
@@ -30,7 +29,7 @@ REJOIN_EVENTS: Mapping[str, str] = {
 }
 
 
-def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[str, str], ...]:
+def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> tuple[tuple[str, str], ...]:
     """Return the keywords of the hook that acts where the guard does not."""
     return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
@@ -47,11 +46,11 @@ class Places:
     program: Path
     package: Path
     share: Path
-    files: Tuple[str, ...]
+    files: tuple[str, ...]
     drivers: Mapping[str, str] = field(default_factory=dict)
-    agent_root: Optional[Path] = None
+    agent_root: Path | None = None
     stable: Path = STABLE
-    command: Optional[Path] = None
+    command: Path | None = None
 
     @property
     def hook(self) -> Path:
@@ -59,7 +58,7 @@ class Places:
         return self.stable / "hooks" / "placement"
 
     @property
-    def site(self) -> Optional[Path]:
+    def site(self) -> Path | None:
         """The directory in which agent 2.1 looks for additional drivers."""
         return self.agent_root / "site_opensvc" / "drivers" if self.agent_root else None
 
@@ -83,9 +82,9 @@ class Agent:
     version: str
     hook: Mapping[str, str] = field(default_factory=dict)
     label: str = ""
-    others: Optional[Tuple[str, ...]] = ()
+    others: tuple[str, ...] | None = ()
     rejoin: Mapping[str, str] = field(default_factory=dict)
-    driverless: Tuple[str, ...] = ()
+    driverless: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -97,8 +96,8 @@ class Actual:
     """
 
     entries: Mapping[str, Found]
-    dull: Tuple[str, ...] = ()
-    agent: Optional[Agent] = None
+    dull: tuple[str, ...] = ()
+    agent: Agent | None = None
     silence: str = ""
     drivers: Mapping[str, str] = field(default_factory=dict)
 
@@ -111,8 +110,8 @@ class Desired:
     """
 
     links: Mapping[str, str]
-    kept: Tuple[str, ...] = ()
-    programs: Tuple[str, ...] = ()
+    kept: tuple[str, ...] = ()
+    programs: tuple[str, ...] = ()
     command: str = ""
     events: str = ""
     label: str = ""

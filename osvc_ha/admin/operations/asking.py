@@ -8,7 +8,7 @@ import ssl
 from collections.abc import Collection, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from typing import List, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -43,7 +43,7 @@ class Answer(NamedTuple):
     certificate: bytes = b""
 
 
-def ask_services(cluster: Cluster, paths: Collection[str], host: Host) -> List[Answer]:
+def ask_services(cluster: Cluster, paths: Collection[str], host: Host) -> list[Answer]:
     """Ask each listener and route of these services through every node."""
     return ask_all(list_questions(cluster, paths, {}, host))
 
@@ -55,7 +55,7 @@ def list_questions(cluster: Cluster, paths: Collection[str], planned: PlannedPor
         yield from load_part(name, PART).list_questions(cluster, paths, planned, host)
 
 
-def ask_all(questions: Iterable[Question]) -> List[Answer]:
+def ask_all(questions: Iterable[Question]) -> list[Answer]:
     """Ask these questions side by side."""
     with ThreadPoolExecutor(AT_ONCE) as pool:
         return list(pool.map(ask, questions))
@@ -101,7 +101,7 @@ def _find_refusal(line: socket.socket, question: Question) -> str:
         line.settimeout(distance.allow(CLOSE_SECONDS, 3, question.address))
     try:
         answer = line.recv(4096)
-    except socket.timeout:
+    except TimeoutError:
         if question.url or question.greeting:
             raise
         return ""

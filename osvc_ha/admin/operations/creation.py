@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from typing import Dict, List, NamedTuple, Optional, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.agent_words import Words, list_creation_words
 from osvc_ha.cluster.bindings import access_of, beside, bindings_of
@@ -39,9 +39,9 @@ class Kind(NamedTuple):
 
     template: str
     system: str
-    ports: Tuple[str, ...] = ()
-    needs: Tuple[str, ...] = ()
-    fixed: Tuple[str, ...] = ()
+    ports: tuple[str, ...] = ()
+    needs: tuple[str, ...] = ()
+    fixed: tuple[str, ...] = ()
 
 
 KINDS = {
@@ -72,7 +72,7 @@ class Creation(NamedTuple):
         return Object(self.path, scope, {}, config={**template, **engine, "env": {**template["env"], **self.values}})
 
     @property
-    def engine(self) -> Optional[str]:
+    def engine(self) -> str | None:
         """What runs an application's container; None for another kind."""
         return self.values.get("engine", ENGINES[0]) if self.kind is KINDS["app"] else None
 
@@ -82,7 +82,7 @@ class Creation(NamedTuple):
         return list_creation_words(self.path, f"{folder}/{self.kind.template}.conf", self.values, keywords)
 
 
-def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:
+def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> list[Creation]:
     """List a service after those that it needs. templates: by name. ConfigError for what would certainly fail."""
     kind = KINDS[name]
     if not PATH.match(path):
@@ -110,7 +110,7 @@ def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Clu
         values = {**OF_SHARED_ETCD, **values}
     elif "etcd" in kind.needs and path not in cluster.objects:
         values = {**_fit_to_etcd(path, values, cluster), **values}
-    wanted: List[Tuple[str, Kind, Mapping[str, str]]] = []
+    wanted: list[tuple[str, Kind, Mapping[str, str]]] = []
     if "ingress" in kind.needs:
         wanted.append((ingress or beside(path, "ingress"), KINDS["ingress"], {}))
     if etcd:
@@ -122,7 +122,7 @@ def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Clu
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
 
 
-def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Optional[str]:
+def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str | None:
     """Return the service of etcd that has to be made for a store; None for one that its user has named."""
     given = cluster.objects[path].env if path in cluster.objects else values
     own = beside(path, "etcd")
@@ -132,7 +132,7 @@ def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Opti
     return SHARED_ETCD if given.get("image") and not cluster.objects.keys() & {path, own} else own
 
 
-def _fit_to_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Dict[str, str]:
+def _fit_to_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> dict[str, str]:
     """Return the values that a new store needs for its etcd. The template's own are for that of its namespace, with logins."""
     if values.get("etcd_hosts"):
         return {"etcd_root": ""}
@@ -161,7 +161,7 @@ def _refuse_wrong_application(creation: Creation, cluster: Cluster, template: Se
         access_of(binding, replace(cluster, objects={**cluster.objects, new.path: new}), stores)
 
 
-def _spread_application(path: str, cluster: Cluster) -> Dict[str, str]:
+def _spread_application(path: str, cluster: Cluster) -> dict[str, str]:
     """Return the value `nodes`, unless the template's own order is the best."""
     nodes = Spreader(cluster, cluster.local, cluster.agent, {}).choose_nodes(path, begins_at_home=False)
     return {} if nodes == ALL_NODES else {"nodes": nodes}
@@ -194,7 +194,7 @@ def _has_system(service: Object, system: str) -> bool:
     return any(is_of(system, keys) for keys in service.config.values())
 
 
-def assign_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
+def assign_ports(wanted: list[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: set[int]) -> Iterator[Creation]:
     """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
     used = open_ports | set(list_claimed_ports(cluster))
     etcd_port = None
@@ -210,7 +210,7 @@ def assign_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[st
         yield creation._replace(values=values)
 
 
-def _choose_free_ports(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[str, str]:
+def _choose_free_ports(creation: Creation, env: Mapping[str, str], used: set[int]) -> dict[str, str]:
     """Return the ports that have to differ from the given ones or the template's, and add all of the service's to ``used``."""
     found = {}
     for key in creation.kind.fixed:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.conventions import STARTED_FILE, locate_application
@@ -70,7 +70,7 @@ def _examine_dependency(dependency: Dependency, cluster: Cluster, host: Host) ->
     return MET if is_started and dependency.condition != HEALTHY else _judge_state(container, dependency.condition)
 
 
-def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> Tuple[Optional[ContainerDetails], bool]:
+def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> tuple[ContainerDetails | None, bool]:
     """Return the container, and whether all containers of its service have been started. One that has ended may be gone by then."""
     mark = f"{locate_application(dependency.path)}/{STARTED_FILE}"
     engine = open_engine(DOCKER, host)
@@ -82,7 +82,7 @@ def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host)
     return parse_inspection(done.out), done.code == 0
 
 
-def _judge_state(container: Optional[ContainerDetails], condition: str) -> str:
+def _judge_state(container: ContainerDetails | None, condition: str) -> str:
     if container is None:
         return ABSENT
     if not container.is_running:

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict
 
 from osvc_ha.agents.orders import AT_ONCE, Orders
 from osvc_ha.cluster.conventions import COPIES, OPEN_FOLDER, SNAPSHOT_DISK, SNAPSHOTS
@@ -92,7 +91,7 @@ class Filling:
         self.marks = {name: Mark(path, f"folder.{name}", orders.host) for name in sources}
         # Resolved once, so that a link which takes the place of one later is refused.
         self._originals = {name: os.path.realpath(source) if source else None for name, source in sources.items()}
-        self._begun: Dict[str, float] = {}
+        self._begun: dict[str, float] = {}
         self._filled = 0.0
 
     def measure_originals(self) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.images import ID, Image
@@ -48,7 +48,7 @@ def supply_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
     return found
 
 
-def _find_same_image(image: Image, store: ImageStore) -> Optional[Image]:
+def _find_same_image(image: Image, store: ImageStore) -> Image | None:
     return next((other for other in store.list_images() if other.identity == image.identity), None)
 
 
@@ -66,7 +66,7 @@ def _fetch_image(wanted: Wanted, target: ImageStore, say: Say) -> Image:
     return _send_image(wanted, target)
 
 
-def _pull_digest(digest: str, target: ImageStore) -> Optional[Image]:
+def _pull_digest(digest: str, target: ImageStore) -> Image | None:
     if found := target.find_image(digest):
         return found
     with suppress(EngineError):

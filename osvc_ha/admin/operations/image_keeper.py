@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Dict, List, NamedTuple, Optional, Set
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs.hosting import Hosting
@@ -89,7 +89,7 @@ def restore_image(need: Need, here: ImageStore, others: Sequence[ImageStore]) ->
     LOG.info("%s: this node has the image %s again", need.path, need.reference)
 
 
-def _find_source(need: Need, stores: Sequence[ImageStore]) -> Optional[Wanted]:
+def _find_source(need: Need, stores: Sequence[ImageStore]) -> Wanted | None:
     """Return the image that a need means, on the first node that has it.
 
     The image of a running container comes first, because a build may have given its name to one that was never deployed.
@@ -121,14 +121,14 @@ class SecondNames:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         # Name -> since when no container has run its image (Host.monotonic).
-        self._unused: Dict[str, float] = {}
+        self._unused: dict[str, float] = {}
 
     def renew_names(self, needs: Sequence[Need]) -> None:
         """Name what runs, and take that name from what has not run for long. A store's image keeps its name, as its data needs it."""
         engine = self._engine
         references = {need.reference for need in needs}
         listed = engine.list_image_names()
-        used: Set[str] = set()
+        used: set[str] = set()
         for container in engine.list_containers():
             is_member = container.name.startswith("osvc_ha.")
             if container.is_running and (is_member or container.image in references):
@@ -155,7 +155,7 @@ class ImageKeeper:
         self._host = hosting.host
         self._docker = open_engine(DOCKER, hosting.host, SECONDS)
         self._second_names = SecondNames(self._docker)
-        self._failures: Set[str] = set()
+        self._failures: set[str] = set()
 
     def run(self) -> None:
         """Work until the node process ends."""
@@ -180,7 +180,7 @@ class ImageKeeper:
         except HaError:
             return False
         needs = list(list_needs(cluster))
-        failures: List[str] = []
+        failures: list[str] = []
         for need in needs:
             if self._hosting.ended.is_set():
                 return True

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import List, Optional
 
 from osvc_ha.agents.engines import open_engine, open_engine_for_command
 from osvc_ha.agents.orders import Orders
@@ -32,7 +31,7 @@ def read_image_id(engine: str, image: str, orders: Orders, node: str = "") -> st
     return found.id if found else ""
 
 
-def locate_image(engine: str, reference: str, orders: Orders) -> Optional[Wanted]:
+def locate_image(engine: str, reference: str, orders: Orders) -> Wanted | None:
     """Return an image of this node, or else of another living one; None if no node has it."""
     for node in dict.fromkeys((orders.local, *orders.read().alive())):
         store = open_images(engine, orders, node)
@@ -48,7 +47,7 @@ def is_same_image(engine: str, recorded: str, reference: str, orders: Orders) ->
     return own is not None and other is not None and own.identity == other.image.identity
 
 
-def find_pulled_digest(engine: str, image: Image, orders: Orders) -> Optional[str]:
+def find_pulled_digest(engine: str, image: Image, orders: Orders) -> str | None:
     """Return the name by which a registry has an image; None if that is not certain."""
     if image.is_from_registry:
         return image.digests[0]
@@ -80,7 +79,7 @@ def copy_image(engine: str, reference: str, nodes: Collection[str], orders: Orde
     if uses_containerd(own_engine):
         keep_image(own_engine, own.id, MEMBER_NAME if is_for_store else RUNNING_NAME)
     wanted = Wanted(reference, own, here, is_for_store)
-    copies: List[Image] = list(of_each(lambda node: supply_image(wanted, open_images(engine, orders, node), orders.say), nodes).values())
+    copies: list[Image] = list(of_each(lambda node: supply_image(wanted, open_images(engine, orders, node), orders.say), nodes).values())
     ids = {image.id for image in (own, *copies) if image.identity == own.identity}
     if ID.match(reference):
         ids.add(reference)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Dict, List, Optional
 
 from osvc_ha.admin.doctor.planned import list_failed_checks
 from osvc_ha.agents.orders import Orders
@@ -25,10 +24,10 @@ ROOM = 1.2
 FOLDERS = "/var/lib/osvc_ha/folders"
 
 
-def find_unreached(orders: Orders) -> List[str]:
+def find_unreached(orders: Orders) -> list[str]:
     """Return a sentence for each node that does not answer this one."""
 
-    def find_obstacle(node: str) -> Optional[str]:
+    def find_obstacle(node: str) -> str | None:
         try:
             orders.reach(node).ask(greet)
         except OtherRelease as error:
@@ -40,12 +39,12 @@ def find_unreached(orders: Orders) -> List[str]:
     return [obstacle for obstacle in of_each(find_obstacle, orders.read().alive()).values() if obstacle]
 
 
-def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
+def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> list[str]:
     """Return what would fail these fillings, after trying on each node what they need."""
     cluster = orders.read()
     found = []
     needed = dict.fromkeys(cluster.alive(), 0.0)
-    users: Dict[str, List[Filling]] = {node: [] for node in cluster.alive()}
+    users: dict[str, list[Filling]] = {node: [] for node in cluster.alive()}
     for filling in fillings:
         path = filling.path
         size = way_of(filling.folder).partition(":")[2]
@@ -66,8 +65,8 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
     return found
 
 
-def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> List[str]:
-    found: List[str] = []
+def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> list[str]:
+    found: list[str] = []
     ways = {way_of(filling.folder).partition(":")[0] for filling in fillings}
     # With a sender's variables, and none of the shell that has typed the import.
     peer = replace(orders.reach(node), variables=plain_environment("root"))
@@ -85,6 +84,6 @@ def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders:
 
 
 @answerable
-def try_senders(host: Host, nodes: List[str], method: str) -> Dict[str, str]:
+def try_senders(host: Host, nodes: list[str], method: str) -> dict[str, str]:
     """Send a scratch folder to each node, and return why that has failed; "" where it has not."""
     return of_each(lambda node: load_copies().try_sending(node, method, host), nodes)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.agents import service_login
 from osvc_ha.agents.feed import SettledFeed
@@ -163,7 +163,7 @@ def _list_proxy_files(target: Target) -> set[Path]:
     return {Path(listener.auth) for listener in discover(target.read()).listeners if listener.path == target.path and listener.auth}
 
 
-def _read_proxy_logins(target: Target) -> Dict[Path, str]:
+def _read_proxy_logins(target: Target) -> dict[Path, str]:
     """Map the files of the service's listeners that hold its password to the text before it. A user of their own keeps its password."""
     said = {file: (target.host.read(file) or "").strip().partition(":") for file in _list_proxy_files(target)}
     password = read_password(target.config.password_file, target.host)

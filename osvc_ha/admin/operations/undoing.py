@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from types import TracebackType
-from typing import List, Optional, Tuple, Type
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.host import Host
@@ -20,7 +19,7 @@ class Undoing:
 
     def __init__(self, orders: Orders) -> None:
         self._orders = orders
-        self._notes: List[Undo] = []
+        self._notes: list[Undo] = []
 
     def note(self, undo: Undo) -> None:
         """Call this before the step, which may fail half way."""
@@ -29,11 +28,11 @@ class Undoing:
     def __enter__(self) -> None:
         return None
 
-    def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException], trace: Optional[TracebackType]) -> None:
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         if error is None or not self._notes:
             return
         self._orders.say(f"{str(error) or 'interrupted'}; taking everything back")
-        failures: List[str] = []
+        failures: list[str] = []
         # The stack begins with the last note. After a bug in one, the others still thaw and start their services.
         with ExitStack() as stack:
             for undo in self._notes:
@@ -42,7 +41,7 @@ class Undoing:
             raise ApplyError(f"{str(error) or 'interrupted'}. Not everything runs as before: {'; '.join(failures)}") from error
         self._orders.say("everything runs as before")
 
-    def _try_to_undo(self, undo: Undo, failures: List[str]) -> None:
+    def _try_to_undo(self, undo: Undo, failures: list[str]) -> None:
         try:
             undo(self._orders)
         except (HaError, OSError) as failure:
@@ -50,7 +49,7 @@ class Undoing:
 
 
 @contextmanager
-def interruptible(seconds: float, say: Callable[[str], None]) -> Iterator[Tuple[Orders, Undoing]]:
+def interruptible(seconds: float, say: Callable[[str], None]) -> Iterator[tuple[Orders, Undoing]]:
     """Yield orders that a signal interrupts, and an Undoing that it does not."""
     host = InterruptibleHost()
     say = host.guard_output(say)

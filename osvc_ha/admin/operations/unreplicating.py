@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import time
 from pathlib import Path
-from typing import List
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.types import Sections
@@ -53,7 +52,7 @@ def make_plain(path: str, directory: str, after: Sections, orders: Orders, undoi
         orders.stop_and_configure(path, after)
 
 
-def abandon_snapshots(path: str, directory: str, nodes: List[str], orders: Orders) -> List[str]:
+def abandon_snapshots(path: str, directory: str, nodes: list[str], orders: Orders) -> list[str]:
     """Unmount the snapshots on each node, and return a sentence about what is left there."""
 
     def abandon(node: str) -> str:

@@ -15,7 +15,6 @@ import osvc_ha
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
-    from typing import Optional
 
 DIRECTORY = "/run/osvc_ha/node"
 SOCKET = f"{DIRECTORY}/node.sock"
@@ -63,9 +62,7 @@ class Connection:
         protocol, _, stamp = next(self._lines, "").partition(" ")
         return stamp if protocol == PROTOCOL else ""
 
-    def ask(
-        self, words: "Sequence[str]", text: str, environ: "Mapping[str, str]", write: "Callable[[str, str], object]"
-    ) -> "Optional[int]":
+    def ask(self, words: "Sequence[str]", text: str, environ: "Mapping[str, str]", write: "Callable[[str, str], object]") -> "int | None":
         """Send a command, and pass each line of its output to ``write``. Returns its exit code; None if it has not run to its end."""
         variables = [f"{name}={value}" for name, value in environ.items()]
         self._socket.settimeout(SILENCE_SECONDS)
@@ -105,7 +102,7 @@ class Connection:
         return self._socket.recv(65536)
 
 
-def _read_work(pid: int) -> "Optional[list[bytes]]":
+def _read_work(pid: int) -> "list[bytes] | None":
     """Return the ticks of CPU that a process has taken; None for one that is stopped, or has ended."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as source:
@@ -115,7 +112,7 @@ def _read_work(pid: int) -> "Optional[list[bytes]]":
     return None if fields[0] in b"TtZ" else fields[11:13]
 
 
-def call_node(words: "Sequence[str]", text: str, write: "Callable[[str, str], object]") -> "Optional[int]":
+def call_node(words: "Sequence[str]", text: str, write: "Callable[[str, str], object]") -> "int | None":
     """Return the exit code of a command that the node process has run; None if the caller has to run it. text: its standard input."""
     try:
         connection = Connection()

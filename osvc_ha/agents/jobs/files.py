@@ -5,11 +5,10 @@ Each job is a file below /run. So a new node process goes on with all jobs, and 
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from osvc_ha.agents.jobs import calls
@@ -32,7 +31,7 @@ class Job(NamedTuple):
     system: str
     log: str
     order: Mapping[str, Any]
-    environ: Optional[Mapping[str, str]] = None
+    environ: Mapping[str, str] | None = None
     given_at: float = 0.0
 
 
@@ -44,16 +43,16 @@ def name_job(system: str, directory: Path) -> str:
     return f"{system}@{quote(str(directory), safe='')}"
 
 
-def list_jobs(host: Host) -> Tuple[str, ...]:
+def list_jobs(host: Host) -> tuple[str, ...]:
     """Return the names of all jobs. A name with a dot in front is a file that is being written."""
     return tuple(name for name in host.names(JOBS) if not name.startswith("."))
 
 
-def read_job(name: str, host: Host) -> Optional[Job]:
+def read_job(name: str, host: Host) -> Job | None:
     """Return a job; None if there is none, or this version cannot read its file."""
     try:
         return JOB_FORMAT.load(host.read(JOBS / name, lossy=True) or "", JOBS / name)
-    except (DamagedRecord, OtherFormat):
+    except DamagedRecord, OtherFormat:
         return None
 
 
@@ -88,7 +87,7 @@ def _sync_job(name: str, host: Host) -> None:
         with closing(calls.Connection()) as connection:
             # A process that has just ended runs no job any more, and the next one reads the files.
             is_done = not connection.read_greeting(calls.SILENCE_SECONDS) or not connection.ask((SYNC, name), "", {}, lambda *_: None)
-    except socket.timeout:
+    except TimeoutError:
         is_done = False
     except OSError:
         return

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, ContextManager, NamedTuple, Optional, Protocol, Tuple
+from contextlib import AbstractContextManager
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -27,7 +28,7 @@ class Feed(Protocol):
     """The cluster as all jobs of a node see it. Any thread may use it. A reading raises an HaError when it fails."""
 
     engine: EngineEvents
-    last_settled: Optional[Cluster]
+    last_settled: Cluster | None
     """The last reading of a daemon that knew the cluster."""
 
     def read(self) -> Cluster:
@@ -39,7 +40,7 @@ class Feed(Protocol):
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""
 
-    def read_with_status(self) -> Tuple[Cluster, Mapping[str, Any]]:
+    def read_with_status(self) -> tuple[Cluster, Mapping[str, Any]]:
         """Return what ``read_settled`` does, and the agent's document that it was made of."""
 
     def make_own_reader(self, host: Host) -> Callable[[], Cluster]:
@@ -48,7 +49,7 @@ class Feed(Protocol):
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return the keywords of a service's section for this node."""
 
-    def waking(self, wake: Wake, inputs: Optional[Inputs] = None) -> ContextManager[None]:
+    def waking(self, wake: Wake, inputs: Inputs | None = None) -> AbstractContextManager[None]:
         """Call ``wake`` whenever the cluster changes; or only when this function of it does."""
 
     def look_closely(self) -> None:
@@ -81,4 +82,4 @@ class Hosting(NamedTuple):
     feed: Feed
     host: Host
     ended: Ended
-    take_turn: Callable[[str], ContextManager[object]]
+    take_turn: Callable[[str], AbstractContextManager[object]]

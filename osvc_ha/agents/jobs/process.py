@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import signal
-import socket
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.jobs import calls
 from osvc_ha.host import Host
@@ -51,12 +49,12 @@ def find_node_process(host: Host) -> int:
     return processes.confirm(processes.pid_in(PID_FILE, host), lambda process: "node" in process.argv, host)
 
 
-def read_running_stamp() -> Optional[str]:
+def read_running_stamp() -> str | None:
     """Return the stamp of the node process; None if none listens, and "" for one that hangs."""
     try:
         with closing(calls.Connection()) as connection:
             return connection.read_greeting(calls.SILENCE_SECONDS) or None
-    except socket.timeout:
+    except TimeoutError:
         return ""
     except OSError:
         return None

@@ -7,7 +7,7 @@ import time
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.feed import Feed, is_unsettled
 from osvc_ha.agents.monitors import reports_in
@@ -35,22 +35,20 @@ class Source:
     shared_status: reads the agent's status, also for the thread that follows the agent. feed: reads the agent, if no plain Feed will do.
     """
 
-    def __init__(
-        self, snapshot: Optional[Path], node: str, host: Host, feed: Optional[Feed] = None, engines: Optional[Engines] = None
-    ) -> None:
+    def __init__(self, snapshot: Path | None, node: str, host: Host, feed: Feed | None = None, engines: Engines | None = None) -> None:
         if node and snapshot is None:
             raise ConfigError(f"--node {node}: requires --snapshot; without it, this node's view is used")
-        self.problems: Tuple[Problem, ...] = ()
+        self.problems: tuple[Problem, ...] = ()
         self.taken = ""
         self._snapshot = snapshot
-        self._piped: Optional[Cluster] = None
+        self._piped: Cluster | None = None
         self._node = node
         self._host = host
         self._feed = feed or Feed(host)
         self.shared_status = self._feed.shared_status
         self._engines = engines or Engines(host)
         self._resolved: Mapping[str, str] = {}
-        self._resolved_for: Tuple[str, ...] = ()
+        self._resolved_for: tuple[str, ...] = ()
         self._resolve_at = 0.0
         self._asked = 0.0
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.containers import is_running, ports_bound
 from osvc_ha.cluster.label_sources import is_ours
@@ -16,9 +16,9 @@ from osvc_ha.planner.errors import ObserveError
 SOCKETS = (DOCKER_SOCKET, "/run/podman/podman.sock")
 SECONDS = 2.0
 
-Containers = Tuple[Mapping[str, Any], ...]
-Listed = List[Mapping[str, Any]]
-Recall = Callable[[Tuple[str, str], Callable[[], Listed], Callable[[Listed], bool]], Listed]
+Containers = tuple[Mapping[str, Any], ...]
+Listed = list[Mapping[str, Any]]
+Recall = Callable[[tuple[str, str], Callable[[], Listed], Callable[[Listed], bool]], Listed]
 
 
 class Engines:
@@ -27,19 +27,19 @@ class Engines:
     recall: keeps Docker's list until an event outdates it (engine_events.py).
     """
 
-    def __init__(self, host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS, recall: Optional[Recall] = None) -> None:
+    def __init__(self, host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS, recall: Recall | None = None) -> None:
         self._recall = recall
         self._readers = {socket: Reader(socket, host, seconds) for socket in sockets}
-        self._bound: Dict[str, List[Mapping[str, Any]]] = {}
+        self._bound: dict[str, list[Mapping[str, Any]]] = {}
 
-    def containers(self) -> Tuple[Containers, Tuple[Problem, ...]]:
+    def containers(self) -> tuple[Containers, tuple[Problem, ...]]:
         """Return every container of this node once: the running ones, and stopped ones with osvc_ha labels.
 
         A missing socket is not a problem: that engine is not installed. An engine that refuses, hangs or sends an unexpected answer gives a
         Problem with the socket as its path. The other engines are still asked.
         """
-        found: Dict[str, Mapping[str, Any]] = {}
-        problems: List[Problem] = []
+        found: dict[str, Mapping[str, Any]] = {}
+        problems: list[Problem] = []
         for socket in self._readers:
             if not Path(socket).exists():
                 continue
@@ -59,7 +59,7 @@ class Engines:
             return self._recall(("container", ""), lambda: self._ask_for_list(socket), lambda _: True)
         return self._ask_for_list(socket)
 
-    def _ask_for_list(self, socket: str) -> List[Mapping[str, Any]]:
+    def _ask_for_list(self, socket: str) -> list[Mapping[str, Any]]:
         entries = self._readers[socket].ask("/containers/json?all=true")
         if not isinstance(entries, list) or not all(isinstance(entry, Mapping) and entry.get("Id") for entry in entries):
             raise ObserveError(f"{self._readers[socket].title}: the answer is not a list of containers")

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any, Dict, Optional, Tuple, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 from osvc_ha.agents.engines import open_engine
@@ -23,8 +23,7 @@ EVENTS = ("create", "start", "die", "destroy", "rename", "pause", "unpause", "he
 ROUTE = "/events?filters=" + quote(json.dumps({"type": ["container", "network", "image"], "event": EVENTS}))
 AGAIN_SECONDS = 1.0
 # (kind, name); the name is "" for the list of that kind.
-Subject = Tuple[str, str]
-AnswerT = TypeVar("AnswerT")
+Subject = tuple[str, str]
 
 
 class EngineEvents:
@@ -37,11 +36,11 @@ class EngineEvents:
         self.losses = 0
         self._host = host
         self._changed = changed
-        self._stream: Optional[Stream] = None
+        self._stream: Stream | None = None
         self._ended = threading.Event()
         self._lock = threading.Lock()
         # An entry is made before the engine is asked. So an event during the question removes the place of its answer.
-        self._answers: Dict[Subject, list[Any]] = {}
+        self._answers: dict[Subject, list[Any]] = {}
 
     @contextmanager
     def following(self) -> Iterator[None]:
@@ -54,12 +53,12 @@ class EngineEvents:
             if stream := self._stream:
                 stream.end()
 
-    def find_container(self, engine: str, name: str) -> Optional[ContainerDetails]:
+    def find_container(self, engine: str, name: str) -> ContainerDetails | None:
         """Return a container; None if there is none, or the engine does not answer."""
         ask = partial(open_engine(engine, self._host).find_container, name)
         return self.recall(("container", name), ask, bool) if engine == DOCKER else ask()
 
-    def recall(self, subject: Subject, ask: Callable[[], AnswerT], is_good: Callable[[AnswerT], bool]) -> AnswerT:
+    def recall[AnswerT](self, subject: Subject, ask: Callable[[], AnswerT], is_good: Callable[[AnswerT], bool]) -> AnswerT:
         """Return the kept answer about a subject, or ask the engine."""
         with self._lock:
             place = self._answers.setdefault(subject, []) if self._stream else []
@@ -94,7 +93,7 @@ class EngineEvents:
             self._replace_stream(None)
             stream.close()
 
-    def _replace_stream(self, stream: Optional[Stream]) -> None:
+    def _replace_stream(self, stream: Stream | None) -> None:
         with self._lock:
             self._stream = stream
             self._answers.clear()
@@ -107,7 +106,7 @@ class EngineEvents:
             kind = event["Type"]
             name = event["Actor"]["Attributes"]["name"]
             action = event["Action"]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             kind = ""
             name = ""
             action = "rename"

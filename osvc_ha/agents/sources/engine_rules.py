@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.rules import has_dockers_rules
@@ -43,7 +43,7 @@ def read_rules(host: Host) -> str:
     return "".join(f"{line}\n" for line in lines if not line.startswith("#"))
 
 
-def find_daemon(host: Host) -> Optional[Daemon]:
+def find_daemon(host: Host) -> Daemon | None:
     """Return the Docker of this node; None if none runs, or it leaves the firewall alone."""
     pid = (host.read(PID_FILE) or "").strip()
     if not pid.isdecimal():
@@ -61,7 +61,7 @@ def locate_engine_files(host: Host) -> Path:
     return Path(str(_read_settings(host).get("data-root") or FILES))
 
 
-def _read_settings(host: Host) -> Dict[str, Any]:
+def _read_settings(host: Host) -> dict[str, Any]:
     # Docker has started with an earlier version of a broken file.
     with suppress(ValueError, TypeError):
         return dict(json.loads(host.read(SETTINGS) or "{}"))

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from pathlib import Path
-from typing import List, Optional
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.images import ID, Image, strip_algorithm
@@ -22,7 +21,7 @@ def _locate_note(image_id: str) -> Path:
     return NOTES / strip_algorithm(image_id)
 
 
-def _read_other_ids(reference: str, host: Host) -> List[str]:
+def _read_other_ids(reference: str, host: Host) -> list[str]:
     if not ID.match(reference):
         return []
     text = host.read(_locate_note(reference), lossy=True) or ""
@@ -37,7 +36,7 @@ def note_ids(ids: Collection[str], host: Host) -> None:
             host.replace(_locate_note(image_id), "".join(f"{other}\n" for other in known), 0o644)
 
 
-def find_image(engine: str, reference: str, host: Host) -> Optional[Image]:
+def find_image(engine: str, reference: str, host: Host) -> Image | None:
     """Return the image that a name or an id means here; None if this node lacks it, or the engine does not answer."""
     for name in (reference, *_read_other_ids(reference, host)):
         if found := open_engine(engine, host).find_image(name):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from osvc_ha.cluster.addresses import is_loopback, remembering
@@ -24,7 +24,7 @@ from osvc_ha.planner.records import DamagedRecord, Format
 LOG = LazyLog("osvc_ha.sources.last_labels")
 DIRECTORY = Path("/var/lib/osvc_ha/clusters")
 
-Containers = Tuple[Mapping[str, Any], ...]
+Containers = tuple[Mapping[str, Any], ...]
 
 
 class Recalled(NamedTuple):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import threading
-from typing import Optional
 
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.types import Cluster
@@ -24,7 +23,7 @@ class SharedSource:
         self.source = source
         self._host = host
         self._lock = threading.Lock()
-        self._last: Optional[Cluster] = None
+        self._last: Cluster | None = None
         self._began = -math.inf
         self._rested_at = -math.inf
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.sources.containers import SECONDS, SOCKETS, Containers, Engines
 from osvc_ha.cluster.addresses import is_loopback
@@ -18,12 +18,12 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 MOST_RESOLVING_SECONDS = 5.0
 
 
-def list_containers(host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> Tuple[Containers, Tuple[Problem, ...]]:
+def list_containers(host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> tuple[Containers, tuple[Problem, ...]]:
     """Return this node's containers, read once."""
     return Engines(host, sockets, seconds).containers()
 
 
-def resolve_addresses(names: Iterable[str], host: Host) -> Dict[str, str]:
+def resolve_addresses(names: Iterable[str], host: Host) -> dict[str, str]:
     """Map node name to address, for names that resolve: from Tailscale, else from the system's resolver."""
     wanted = sorted(set(names))
     if not wanted:
@@ -39,16 +39,16 @@ def resolve_addresses(names: Iterable[str], host: Host) -> Dict[str, str]:
     return found
 
 
-def _ask_tailscale(host: Host) -> Dict[str, str]:
+def _ask_tailscale(host: Host) -> dict[str, str]:
     try:
         done = host.run(("tailscale", "status", "--json"), seconds=SECONDS)
         document = parse_json(done.out, "tailscale status") if done.code == 0 else {}
-    except (ApplyError, ObserveError):
+    except ApplyError, ObserveError:
         # Tailscale is not installed, or does not answer. The resolver is next.
         return {}
     peers = document.get("Peer")
     entries = [document.get("Self"), *(peers.values() if isinstance(peers, Mapping) else ())]
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     for entry in entries:
         if isinstance(entry, Mapping):
             name = str(entry.get("DNSName") or entry.get("HostName") or "").partition(".")[0].lower()
@@ -58,7 +58,7 @@ def _ask_tailscale(host: Host) -> Dict[str, str]:
     return found
 
 
-def _resolve_name(name: str, host: Host, seconds: float) -> Optional[str]:
+def _resolve_name(name: str, host: Host, seconds: float) -> str | None:
     """Resolve with getent. It uses the same resolver as getaddrinfo, but a child process can have a deadline."""
     try:
         done = host.run(("getent", "ahosts", "--", name), seconds=seconds)
@@ -67,7 +67,7 @@ def _resolve_name(name: str, host: Host, seconds: float) -> Optional[str]:
     return _choose_address(line.split()[0] for line in done.out.splitlines() if line.split())
 
 
-def _choose_address(addresses: Iterable[Any]) -> Optional[str]:
+def _choose_address(addresses: Iterable[Any]) -> str | None:
     """Choose one address, independently of their order: no loopback address if possible (Debian's installer maps a machine's own name to
     127.0.1.1), IPv4 before IPv6, then the lowest. Link-local addresses are excluded, because they need an interface."""
     usable = []
@@ -82,7 +82,7 @@ def _choose_address(addresses: Iterable[Any]) -> Optional[str]:
     return str(usable[0]) if usable else None
 
 
-def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers]:
+def load_cluster(path: Path, host: Host, local: str = "") -> tuple[Cluster, Containers]:
     """Return a snapshot file: the cluster, and the containers of the node where it was taken.
 
     ObserveError when the file is missing, or is not a snapshot of a supported version.
@@ -90,7 +90,7 @@ def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Cont
     return load_snapshot(path, host, local)[:2]
 
 
-def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers, str]:
+def load_snapshot(path: Path, host: Host, local: str = "") -> tuple[Cluster, Containers, str]:
     """Return a snapshot's cluster, containers and time ("" if it has none). It is read once, because the file may be a pipe."""
     from osvc_ha.cluster.snapshot import containers_from_snapshot
 
@@ -98,7 +98,7 @@ def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Con
     return cluster, containers_from_snapshot(document), str(document.get("taken") or "")
 
 
-def read_snapshot_file(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Dict[str, Any]]:
+def read_snapshot_file(path: Path, host: Host, local: str = "") -> tuple[Cluster, dict[str, Any]]:
     """Return the Cluster of a snapshot, and the whole document."""
     from osvc_ha.cluster.snapshot import cluster_from_snapshot
 
@@ -113,7 +113,7 @@ def read_snapshot_file(path: Path, host: Host, local: str = "") -> Tuple[Cluster
         raise ObserveError(f"{path}: not a snapshot: it is nested too deeply") from error
 
 
-def load_json(path: Path, host: Host) -> Optional[Dict[str, Any]]:
+def load_json(path: Path, host: Host) -> dict[str, Any] | None:
     """Return the JSON object in a file from outside; None without the file.
 
     ObserveError for a file that is too large, before it is read.

@@ -10,7 +10,6 @@ import contextlib
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import Tuple
 
 from osvc_ha.lab.conformance.bench import Bench, Runner
 from osvc_ha.lab.conformance.cases import CASES, Case, name_of, text_of
@@ -45,7 +44,7 @@ PORTS = 4
 Report = Callable[[Verdict], None]
 
 
-def find_cases(names: Sequence[str]) -> Tuple[Case, ...]:
+def find_cases(names: Sequence[str]) -> tuple[Case, ...]:
     """Return the cases with these names, or all of them. ConfigError lists the names that exist."""
     known = {name_of(case): case for case in CASES}
     for name in names:
@@ -61,7 +60,7 @@ def conform(
     cases: Sequence[Case] = CASES,
     inside: bool = False,
     kills: int = KILLS,
-) -> Tuple[Verdict, ...]:
+) -> tuple[Verdict, ...]:
     """Run the cases on one subject, in order, and report each. given: keywords that override the subject's own.
 
     inside: run them in the agent on this node, with a temporary service. Everything is removed at the end, also after an

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Optional, Protocol, Tuple
+from typing import Protocol
 
 from osvc_ha.agents import servers
 from osvc_ha.agents.last_keywords import forget_service
@@ -56,7 +56,7 @@ class Runner(Protocol):
     slow: bool
     starts_what_it_provisions: bool
     cannot: Mapping[str, str]
-    retry: Tuple[int, ...]
+    retry: tuple[int, ...]
 
     def give(self, keywords: Mapping[str, str]) -> None:
         """Set the keywords of the resource."""
@@ -70,7 +70,7 @@ class Runner(Protocol):
     def status(self, seconds: float) -> StatusReply:
         """Evaluate the status now. Failed when there is no answer in time."""
 
-    def find_breach(self, ended: Ended) -> Optional[str]:
+    def find_breach(self, ended: Ended) -> str | None:
         """Return how this end of a run breaks the contract; None when it does not."""
 
     def close(self) -> None:
@@ -165,17 +165,17 @@ class Bench:
             raise Failed(f"status {' or '.join(words)} {when}", str(reported))
         return reported
 
-    def bring_up(self) -> Tuple[str, ...]:
+    def bring_up(self) -> tuple[str, ...]:
         """Start it, check that it is up, and return what runs."""
         self.succeed("start")
         self.expect("up", when="after a start")
         return self.running()
 
-    def running(self) -> Tuple[str, ...]:
+    def running(self) -> tuple[str, ...]:
         """Return what runs now (bodies.py), without what comes and goes by itself."""
         return self.subject.body.lasting(self.home)
 
-    def parts(self) -> Tuple[str, ...]:
+    def parts(self) -> tuple[str, ...]:
         """Return all that runs now."""
         return self.subject.body.parts(self.home)
 
@@ -217,7 +217,7 @@ class Bench:
         if len(found) != len(usual):
             raise Failed(f"{len(usual)} processes or mounts {when}", self.describe(found))
 
-    def mark_files(self, without: Tuple[str, ...] = ()) -> dict[str, str]:
+    def mark_files(self, without: tuple[str, ...] = ()) -> dict[str, str]:
         """Map path below home to a mark that changes with the file. without: patterns of names, or of paths below home, to leave out."""
         found = {}
         for path in sorted(self.home.rglob("*")):
@@ -243,7 +243,7 @@ class Bench:
             time.sleep(EVERY)
 
 
-def list_volatile_keywords(system: str) -> Tuple[str, ...]:
+def list_volatile_keywords(system: str) -> tuple[str, ...]:
     """Return the keywords of a system whose default is a place that a boot empties."""
     keywords = load_system(system).keywords if system in SYSTEMS else ()
     return tuple(keyword.name for keyword in keywords if keyword.default.startswith("/run/"))

@@ -6,9 +6,10 @@ import contextlib
 import fnmatch
 import subprocess
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ContextManager, Protocol, Tuple
+from typing import Protocol
 
 from osvc_ha.lab.conformance.verdict import Failed
 from osvc_ha.lab.process import Process, kill_residents, residents
@@ -19,10 +20,10 @@ UMOUNT_SECONDS = 30.0
 class Body(Protocol):
     """Reads and disturbs what a resource runs. home: the resource's directory. beside: the directory of a server that it talks to."""
 
-    def parts(self, home: Path) -> Tuple[str, ...]:
+    def parts(self, home: Path) -> tuple[str, ...]:
         """Return one word for each part. The word stays the same as long as the part does."""
 
-    def lasting(self, home: Path) -> Tuple[str, ...]:
+    def lasting(self, home: Path) -> tuple[str, ...]:
         """Return the parts that stay as long as the resource runs."""
 
     def describe(self, part: str) -> str:
@@ -31,7 +32,7 @@ class Body(Protocol):
     def end(self, home: Path) -> None:
         """End all parts, as a crash does."""
 
-    def hang(self, home: Path, beside: Path) -> ContextManager[None]:
+    def hang(self, home: Path, beside: Path) -> AbstractContextManager[None]:
         """Keep the programs from answering, for as long as the context lasts."""
 
 
@@ -39,13 +40,13 @@ class Body(Protocol):
 class Processes:
     """All processes with their files in home. passing: patterns of the command lines that come and go by themselves."""
 
-    passing: Tuple[str, ...] = ()
+    passing: tuple[str, ...] = ()
 
-    def parts(self, home: Path) -> Tuple[str, ...]:
+    def parts(self, home: Path) -> tuple[str, ...]:
         """Return the pids."""
         return tuple(map(str, residents(home)))
 
-    def lasting(self, home: Path) -> Tuple[str, ...]:
+    def lasting(self, home: Path) -> tuple[str, ...]:
         """Return the pids of those that stay."""
         found = {part: _read_command_line(part) for part in self.parts(home)}
         return tuple(part for part, words in found.items() if not any(fnmatch.fnmatch(words, pattern) for pattern in self.passing))
@@ -58,7 +59,7 @@ class Processes:
         """Send SIGKILL until no process is left."""
         kill_residents(home)
 
-    def hang(self, home: Path, beside: Path) -> ContextManager[None]:
+    def hang(self, home: Path, beside: Path) -> AbstractContextManager[None]:
         """Send SIGSTOP to each process."""
         return stopped(home)
 
@@ -67,12 +68,12 @@ class Processes:
 class Mounts:
     """All mounts below home."""
 
-    def parts(self, home: Path) -> Tuple[str, ...]:
+    def parts(self, home: Path) -> tuple[str, ...]:
         """Return the kernel's number of each mount, which is unique, and the mount point."""
         rows = (line.split() for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="replace").splitlines())
         return tuple(f"{row[0]} {row[4]}" for row in rows if row[4].startswith(f"{home}/"))
 
-    def lasting(self, home: Path) -> Tuple[str, ...]:
+    def lasting(self, home: Path) -> tuple[str, ...]:
         """Return all parts, because each one has to last."""
         return self.parts(home)
 
@@ -85,7 +86,7 @@ class Mounts:
         for part in reversed(self.parts(home)):
             subprocess.run(["umount", "-i", "-c", part.partition(" ")[2]], capture_output=True, timeout=UMOUNT_SECONDS, check=False)
 
-    def hang(self, home: Path, beside: Path) -> ContextManager[None]:
+    def hang(self, home: Path, beside: Path) -> AbstractContextManager[None]:
         """Raise Failed: a local folder or disk does not hang."""
         raise Failed("a mount that can hang", "this one cannot")
 
@@ -100,13 +101,13 @@ class Mark:
     file: str
     survives: bool = False
 
-    def parts(self, home: Path) -> Tuple[str, ...]:
+    def parts(self, home: Path) -> tuple[str, ...]:
         """Return the file and its inode, which changes when the file is replaced."""
         with contextlib.suppress(FileNotFoundError):
             return (f"{(home / self.file).stat().st_ino} {self.file}",)
         return ()
 
-    def lasting(self, home: Path) -> Tuple[str, ...]:
+    def lasting(self, home: Path) -> tuple[str, ...]:
         """Return all parts, because each one has to last."""
         return self.parts(home)
 
@@ -118,7 +119,7 @@ class Mark:
         """Remove the file, as a reboot does."""
         (home / self.file).unlink(missing_ok=True)
 
-    def hang(self, home: Path, beside: Path) -> ContextManager[None]:
+    def hang(self, home: Path, beside: Path) -> AbstractContextManager[None]:
         """Stop the server."""
         return stopped(beside)
 

@@ -8,9 +8,12 @@ import shutil
 import sys
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Optional
+from typing import TYPE_CHECKING
 
 import click
+lazy from rich.console import Console
+lazy from rich.markup import escape
+lazy from rich.table import Table
 
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.terminal import options, shape
@@ -54,7 +57,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     given = options.split_pairs((system,), pairs)[system]
     _require_programs(system, given)
     verdicts: list[Verdict] = []
-    left: Optional[ApplyError] = None
+    left: ApplyError | None = None
     try:
         conform(name, given, partial(_note_verdict, verdicts), cases, inside, kills)
     except ApplyError as error:
@@ -110,10 +113,6 @@ def _summarize_verdicts(verdicts: list[Verdict]) -> str:
 
 
 def _print_table(verdicts: list[Verdict]) -> None:
-    from rich.console import Console
-    from rich.markup import escape
-    from rich.table import Table
-
     table = Table(show_edge=False)
     for name in ("case", "verdict", "seconds", "what"):
         table.add_column(name, justify="right" if name == "seconds" else "left", no_wrap=name == "case", overflow="fold")

@@ -9,7 +9,6 @@ import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Optional
 
 from osvc_ha.lab.conformance.verdict import Failed
 from osvc_ha.planner.errors import ApplyError
@@ -71,7 +70,7 @@ class Command:
     def end(self, seconds: float) -> Ended:
         """Wait for its end. After ``seconds`` its process group is killed, and Failed is raised."""
         texts = {"out": b"", "err": b""}
-        gone: Optional[float] = None
+        gone: float | None = None
         with selectors.DefaultSelector() as selector:
             for name, pipe in (("out", self._child.stdout), ("err", self._child.stderr)):
                 assert pipe is not None

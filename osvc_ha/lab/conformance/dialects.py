@@ -6,11 +6,11 @@ import json
 import shlex
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.agents import v3
 
-Words = Tuple[str, ...]
+Words = tuple[str, ...]
 # On agent 3 a purge is several actions in a row, each with a process and a status of its own.
 PURGE_SECONDS = 180
 NO_OTHER_WORDS = "info and check are verbs of the exec contract; the agent calls status, start and stop"
@@ -32,7 +32,7 @@ class Dialect:
     section: Callable[[str, str, Mapping[str, str]], Mapping[str, str]]
     change: Callable[[Mapping[str, str]], Words]
     drop: Callable[[Iterable[str]], Words]
-    read: Callable[[str], Tuple[str, str]]
+    read: Callable[[str], tuple[str, str]]
     cannot: Mapping[str, str]
     tail: str = ""
 
@@ -52,12 +52,12 @@ def _make_section_3(system: str, program: str, keywords: Mapping[str, str]) -> M
     return {**v3.section(system, program), "environment": words}
 
 
-def _read_status_2(text: str, rid: str) -> Tuple[str, str]:
+def _read_status_2(text: str, rid: str) -> tuple[str, str]:
     found: Any = json.loads(text[text.index("{") :])["resources"].get(rid, {})
     return str(found.get("status", "")), " / ".join(map(str, found.get("log") or ()))
 
 
-def _read_status_3(text: str, rid: str) -> Tuple[str, str]:
+def _read_status_3(text: str, rid: str) -> tuple[str, str]:
     document: Any = json.loads(text)
     instance = document["items"][0] if isinstance(document, dict) and "items" in document else document[0]
     instance = instance.get("data", instance)

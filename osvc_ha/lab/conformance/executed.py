@@ -6,7 +6,6 @@ import json
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from typing import Optional, Tuple
 
 from osvc_ha.agents import v3
 from osvc_ha.agents.sockets import local_name
@@ -31,7 +30,7 @@ class Executed:
     name = "exec"
     slow = False
     starts_what_it_provisions = False
-    retry: Tuple[int, ...] = (CANNOT_TELL, NOT_CONVERGED)
+    retry: tuple[int, ...] = (CANNOT_TELL, NOT_CONVERGED)
     cannot: Mapping[str, str] = {
         "standby": "the exec contract has no standby: agent 3 calls `start`, and does not call `stop` when it stops the service"
     }
@@ -65,7 +64,7 @@ class Executed:
             raise Failed("the output of status ends when status ends", str(ended))
         return StatusReply(WORDS[ended.code], ended.said, ended.seconds)
 
-    def find_breach(self, ended: Ended) -> Optional[str]:
+    def find_breach(self, ended: Ended) -> str | None:
         """Check that the exit code is one of docs/cli.md, and that an error is a sentence."""
         if ended.code not in CODES:
             return f"{ended.word} ends with one of {', '.join(map(str, sorted(CODES)))}"
@@ -75,7 +74,7 @@ class Executed:
         """End an interrupted driver and what it has started. Their command lines name the run's directory."""
         Processes().end(self._place.home.parent)
 
-    def _make_argv(self, word: str) -> Tuple[str, ...]:
+    def _make_argv(self, word: str) -> tuple[str, ...]:
         return (*self._driver, self._system, word, "--snapshot", str(self._place.snapshot))
 
     def _make_environment(self, *names: str) -> dict[str, str]:

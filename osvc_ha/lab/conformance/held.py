@@ -6,8 +6,8 @@ import contextlib
 import shlex
 import shutil
 from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import ContextManager
 
 from osvc_ha.lab.conformance.subject import Keywords, Place
 
@@ -31,7 +31,7 @@ def write_held_program(folder: Path, program: str, *questions: str) -> str:
     return str(script)
 
 
-def unready(keyword: str, usual: str = "", *questions: str, **more: str) -> Callable[[Place, Keywords], ContextManager[Keywords]]:
+def unready(keyword: str, usual: str = "", *questions: str, **more: str) -> Callable[[Place, Keywords], AbstractContextManager[Keywords]]:
     """Return a ``Subject.unready`` in which this keyword's program, by default ``usual``, hangs. more: further keywords of that start."""
 
     @contextlib.contextmanager

@@ -9,7 +9,6 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePath
-from typing import Optional, Tuple
 
 import osvc_ha
 from osvc_ha import PROGRAM
@@ -50,7 +49,7 @@ class Inside:
     slow = True
     starts_what_it_provisions = True
     # The agent ends with 1 after every kind of error.
-    retry: Tuple[int, ...] = (1,)
+    retry: tuple[int, ...] = (1,)
 
     def __init__(self, subject: Subject, place: Place) -> None:
         agent = find_agent().agent
@@ -102,7 +101,7 @@ class Inside:
             raise Failed(f"a status of {self._dialect.rid} in JSON", f"{ended} ({type(error).__name__}: {error})") from error
         return StatusReply(word, said, ended.seconds)
 
-    def find_breach(self, ended: Ended) -> Optional[str]:
+    def find_breach(self, ended: Ended) -> str | None:
         """Look for the stack trace that the agent prints when a driver raises an unexpected exception."""
         traced = "Traceback" in ended.said or "this is a fault of osvc_ha" in ended.said
         return "an error is a sentence, not a stack trace" if traced else None
@@ -137,7 +136,7 @@ class Inside:
                 raise ApplyError(f"{self._place.path}: created, but the agent does not know it after {KNOWN_SECONDS:g} s")
             time.sleep(EVERY)
 
-    def _is_known(self, source: Source, change: Tuple[str, ...]) -> bool:
+    def _is_known(self, source: Source, change: tuple[str, ...]) -> bool:
         """Can the service be changed, is it in the cluster, and has it a status? A daemon notices a new file after a while.
 
         Until then agent 3 answers with a status without resources.

@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import ContextManager, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.lab.conformance.bodies import Body
@@ -24,9 +24,9 @@ class Place:
 
     home: Path
     address: str
-    ports: Tuple[int, ...]
+    ports: tuple[int, ...]
     path: str
-    snapshot: Optional[Path] = None
+    snapshot: Path | None = None
 
     @property
     def beside(self) -> Path:
@@ -59,7 +59,7 @@ def as_it_is(place: Place, keywords: Keywords) -> None:
     """Prepare nothing: the default where the keywords name nothing that has to exist before a start."""
 
 
-def ready_at_once(place: Place, keywords: Keywords) -> ContextManager[Keywords]:
+def ready_at_once(place: Place, keywords: Keywords) -> AbstractContextManager[Keywords]:
     """Return the default: the system has no program that could be kept from becoming ready. ``never`` says why."""
     return contextlib.nullcontext({})
 
@@ -85,18 +85,18 @@ class Subject:
     about: str
     wants: str
     keywords: Callable[[Place], Keywords]
-    programs: Tuple[str, ...]
-    wrong: Tuple[str, str]
-    owned: Tuple[str, ...]
+    programs: tuple[str, ...]
+    wrong: tuple[str, str]
+    owned: tuple[str, ...]
     body: Body
-    theirs: Tuple[str, ...] = ()
-    restless: Tuple[str, ...] = ()
-    stays: Tuple[str, ...] = ()
+    theirs: tuple[str, ...] = ()
+    restless: tuple[str, ...] = ()
+    stays: tuple[str, ...] = ()
     never: Mapping[str, str] = field(default_factory=dict)
     lacking: Callable[[Keywords], str] = never_lacking
     prepare: Callable[[Place, Keywords], None] = as_it_is
     bare: Callable[[Place], None] = nothing
     finish: Callable[[Place], None] = nothing
     age: Callable[[Place], None] = nothing
-    unready: Callable[[Place, Keywords], ContextManager[Keywords]] = ready_at_once
+    unready: Callable[[Place, Keywords], AbstractContextManager[Keywords]] = ready_at_once
     seconds: float = 60.0

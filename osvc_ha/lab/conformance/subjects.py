@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from typing import Dict
 
 from osvc_ha.lab.conformance import systems
 from osvc_ha.lab.conformance.subject import Subject
@@ -12,7 +11,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.registry import find_systems
 
 
-def find_subjects() -> Dict[str, Subject]:
+def find_subjects() -> dict[str, Subject]:
     """Return all of them, by name: the system's, followed by a dash and the variant where there are several."""
     return {name: subject for _, module in sorted(_find_modules().items()) for name, subject in _load_subjects(module).items()}
 
@@ -26,12 +25,12 @@ def find_subject(name: str) -> Subject:
     return found[name]
 
 
-def _find_modules() -> Dict[str, str]:
+def _find_modules() -> dict[str, str]:
     """Return system -> the module with its subjects."""
     added = {system: f"osvc_ha.systems.{system}.conformance" for system in find_systems("conformance")}
     return {**added, **{module.name: f"{systems.__name__}.{module.name}" for module in pkgutil.iter_modules(systems.__path__)}}
 
 
-def _load_subjects(module: str) -> Dict[str, Subject]:
-    subjects: Dict[str, Subject] = importlib.import_module(module).SUBJECTS
+def _load_subjects(module: str) -> dict[str, Subject]:
+    subjects: dict[str, Subject] = importlib.import_module(module).SUBJECTS
     return subjects

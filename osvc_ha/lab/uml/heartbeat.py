@@ -20,7 +20,7 @@ import socket
 import sys
 import time
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
@@ -76,7 +76,7 @@ def main(file: str, local: str, seconds: float, addresses: Mapping[str, str]) ->
     os.makedirs(os.path.dirname(file), exist_ok=True)
     while True:
         heart.beat()
-        taken = datetime.now(timezone.utc).isoformat()
+        taken = datetime.now(UTC).isoformat()
         with open(f"{file}.new", "w", encoding="utf-8") as sink:
             json.dump(snapshot_of(heart.cluster(), taken=taken), sink)
         os.replace(f"{file}.new", file)

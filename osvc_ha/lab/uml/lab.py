@@ -14,7 +14,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Optional, TypeVar
 
 import osvc_ha
 from osvc_ha.lab.process import Process
@@ -24,7 +23,6 @@ from osvc_ha.lab.uml.kernel import KERNEL
 from osvc_ha.lab.uml.node import Node
 from osvc_ha.planner.errors import ApplyError
 
-LabT = TypeVar("LabT", bound="Lab")
 # Program -> the Debian package that has it.
 PROGRAMS = {
     **{KERNEL: "user-mode-linux", "drbdadm": "drbd-utils", "modprobe": "kmod"},
@@ -89,9 +87,9 @@ class Lab:
         self._cut: set[str] = set()
         # mkdtemp takes a prefix with a directory in it; a run's own directory is known by its name to the clean-up.
         self._run = Run(f"{roomy()}/osvc_ha-uml-")
-        self._hub: Optional[subprocess.Popen[bytes]] = None
+        self._hub: subprocess.Popen[bytes] | None = None
 
-    def __enter__(self: LabT) -> LabT:
+    def __enter__[LabT: Lab](self: LabT) -> LabT:
         # A node never writes there, and would compile what it imports each time.
         compileall.compile_dir(str(Path(osvc_ha.__file__).parent), quiet=2)
         absent = " ".join(missing())

@@ -9,7 +9,6 @@ import subprocess
 import threading
 import time
 from pathlib import Path
-from typing import Dict, List, Optional
 
 from osvc_ha.host import Completed
 from osvc_ha.lab.process import Process
@@ -29,17 +28,17 @@ class Node:
     whatever is cut. argv: its kernel's command line, without where that comes from. directory: the lab's.
     """
 
-    def __init__(self, name: str, address: str, argv: List[str], directory: Path) -> None:
+    def __init__(self, name: str, address: str, argv: list[str], directory: Path) -> None:
         self.name = name
         self.address = address
         self.shared = directory / "ctl" / name
         self._argv = argv
         self._directory = directory
         self._log = directory / f"{name}.log"
-        self._process: Optional[Process] = None
-        self._child: Optional[subprocess.Popen[bytes]] = None
+        self._process: Process | None = None
+        self._child: subprocess.Popen[bytes] | None = None
         self._ready = threading.Event()
-        self._codes: Dict[str, int] = {}
+        self._codes: dict[str, int] = {}
         self._ended = threading.Condition()
         self._count = 0
 

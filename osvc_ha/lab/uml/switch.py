@@ -15,7 +15,6 @@ import selectors
 import socket
 import sys
 from collections.abc import Sequence
-from typing import Dict, FrozenSet, Set, Tuple
 
 LARGEST_FRAME = 70_000
 IPV4 = b"\x08\x00"
@@ -27,9 +26,9 @@ class Cables:
     """What is cut, asked for every frame."""
 
     def __init__(self, words: str = "") -> None:
-        self._nodes: Set[str] = set()
-        self._pairs: Set[FrozenSet[str]] = set()
-        self._ports: Set[Tuple[FrozenSet[str], int]] = set()
+        self._nodes: set[str] = set()
+        self._pairs: set[frozenset[str]] = set()
+        self._ports: set[tuple[frozenset[str], int]] = set()
         for word in words.split():
             names = word.split(":")
             if len(names) == 1:
@@ -47,7 +46,7 @@ class Cables:
         return not self._ports or not any((pair, port) in self._ports for port in tcp_ports(frame))
 
 
-def tcp_ports(frame: bytes) -> Tuple[int, ...]:
+def tcp_ports(frame: bytes) -> tuple[int, ...]:
     """Return the source and destination of a frame with TCP in IPv4; nothing for any other."""
     if frame[12:14] != IPV4 or len(frame) < 34 or frame[23] != TCP:
         return ()
@@ -60,7 +59,7 @@ class Hub:
 
     def __init__(self, directory: str, nodes: Sequence[str]) -> None:
         self._cables = Cables()
-        self._sockets: Dict[str, socket.socket] = {}
+        self._sockets: dict[str, socket.socket] = {}
         self._wake = selectors.DefaultSelector()
         for node in nodes:
             listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)

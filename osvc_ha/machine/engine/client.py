@@ -13,7 +13,7 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, List, Optional, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from osvc_ha.cluster.images import Image, parse_image
 from osvc_ha.host import Completed, Host
@@ -35,7 +35,6 @@ NOT_RUNNING = r"(?i)cannot connect to|error during connect|failed to connect to 
 MISSING = r"(?i)no such (container|image|volume|network|object)|image not known|network.* not found"
 # The containerd store prints this, and ends with 0.
 NOT_UNPACKED = "Error unpacking"
-ValueT = TypeVar("ValueT")
 
 
 class Engine:
@@ -45,7 +44,7 @@ class Engine:
     networks: the folder of Podman's networks.
     """
 
-    def __init__(self, name: str, host: Host, seconds: float = SECONDS, networks: Optional[str] = None) -> None:
+    def __init__(self, name: str, host: Host, seconds: float = SECONDS, networks: str | None = None) -> None:
         self.name = name
         self.host = host
         self._seconds = seconds
@@ -70,7 +69,7 @@ class Engine:
 
     # Containers
 
-    def find_container(self, name: str) -> Optional[ContainerDetails]:
+    def find_container(self, name: str) -> ContainerDetails | None:
         """Return a container; None if there is none, or the engine does not answer."""
         return self._find("container", name, parse_container)
 
@@ -78,7 +77,7 @@ class Engine:
         """Return a container."""
         return parse_container(self._inspect("container", name, self._seconds))
 
-    def list_containers(self, *labels: str) -> List[ContainerDetails]:
+    def list_containers(self, *labels: str) -> list[ContainerDetails]:
         """Return the containers that have all of these labels, also the stopped ones. labels: each as KEY or KEY=VALUE."""
         ids = self._run("list its containers", ["ps", "--all", "--quiet", *(f"--filter=label={label}" for label in labels)]).out.split()
         return list(map(parse_container, self._inspect_all("container", ids)))
@@ -120,14 +119,14 @@ class Engine:
         done = self._run(f"read the log of {name}", ["logs", *options, f"--tail={lines}", name])
         return "".join(text.removesuffix("\n") + "\n" for text in (done.out, done.err) if text)
 
-    def list_events(self, container: ContainerDetails) -> List[Event]:
+    def list_events(self, container: ContainerDetails) -> list[Event]:
         """Return the events of a container's last run. Podman often records none."""
         period = [f"--since={container.started_at}", f"--until={self.host.now():.6f}"]
         words = ["events", *period, f"--filter=container={container.id}", "--format={{json .}}"]
         events = map(json.loads, self._run(f"list the events of {container.name}", words).out.splitlines())
         return [Event(event["Action"], event["Actor"]["Attributes"].get("signal")) for event in events]
 
-    def run_detached(self, name: str, words: Sequence[str], variables: Optional[Mapping[str, str]] = None) -> None:
+    def run_detached(self, name: str, words: Sequence[str], variables: Mapping[str, str] | None = None) -> None:
         """Make a container and start it. words: the options, the image and the command. variables: these appear in no command line."""
         names = [f"--env={variable}" for variable in variables or ()]
         argv = self._spell(["run", "--detach", f"--name={name}", *names, *words])
@@ -138,22 +137,22 @@ class Engine:
         """Run a program of an image to its end, without a network. Its exit code is the caller's to judge."""
         return self.host.run([*self.spell_run(image, ["--network=none", *options]), *argv], self._seconds)
 
-    def spell_run(self, image: str, options: Sequence[str]) -> Tuple[str, ...]:
+    def spell_run(self, image: str, options: Sequence[str]) -> tuple[str, ...]:
         """Return the words in front of a program that runs in a new container, which ends with it."""
         return *self._program, "run", "--rm", *options, "--entrypoint=", image
 
-    def spell_exec(self, name: str, terminal: bool = False, user: Optional[str] = None, env_file: Optional[str] = None) -> Tuple[str, ...]:
+    def spell_exec(self, name: str, terminal: bool = False, user: str | None = None, env_file: str | None = None) -> tuple[str, ...]:
         """Return the words in front of a program that runs in a running container, and reads our standard input."""
         options = [f"--user={user}"] if user else []
         if env_file:
             options.append(f"--env-file={env_file}")
         return *self._program, "exec", "-it" if terminal else "-i", *options, name
 
-    def spell_log_stream(self, name: str, since: str) -> Tuple[str, ...]:
+    def spell_log_stream(self, name: str, since: str) -> tuple[str, ...]:
         """Return the command that prints each line of a container with its time, until that ends. since: in seconds since the epoch."""
         return self._spell(["logs", "--timestamps", "--follow", f"--tail={MOST_MISSED}", f"--since={since}", name])
 
-    def spell_inspection(self, name: str) -> Tuple[str, ...]:
+    def spell_inspection(self, name: str) -> tuple[str, ...]:
         """Return the command whose output ``parse_inspection`` reads. It needs no osvc_ha on its node."""
         return self._spell(["container", "inspect", name])
 
@@ -167,16 +166,16 @@ class Engine:
 
     # Images
 
-    def find_image(self, reference: str) -> Optional[Image]:
+    def find_image(self, reference: str) -> Image | None:
         """Return the image with this name or id; None if there is none, or the engine does not answer."""
         return self._find("image", reference, parse_image)
 
-    def list_images(self) -> List[Image]:
+    def list_images(self) -> list[Image]:
         """Return all images, also those without a name."""
         ids = set(self._run("list its images", ["images", "--quiet", "--no-trunc"]).out.split())
         return list(map(parse_image, self._inspect_all("image", sorted(ids))))
 
-    def list_image_names(self) -> List[str]:
+    def list_image_names(self) -> list[str]:
         """Return the names of all images, each as REPOSITORY:TAG."""
         names = self._run("list its images", ["images", "--format={{.Repository}}:{{.Tag}}"]).out.split()
         return [name for name in names if "<none>" not in name]
@@ -226,12 +225,12 @@ class Engine:
 
     # Networks and volumes
 
-    def find_network(self, name: str) -> Optional[NetworkDetails]:
+    def find_network(self, name: str) -> NetworkDetails | None:
         """Return a network; None if there is none, or the engine does not answer."""
         return self._find("network", name, parse_network)
 
     def create_network(
-        self, name: str, subnet: str, ip_range: str, gateway: str, labels: Mapping[str, str], options: Optional[Mapping[str, str]] = None
+        self, name: str, subnet: str, ip_range: str, gateway: str, labels: Mapping[str, str], options: Mapping[str, str] | None = None
     ) -> None:
         """Make a bridge network. ip_range: the addresses that the engine gives out. options: of its driver."""
         words = [f"--subnet={subnet}", f"--ip-range={ip_range}", f"--gateway={gateway}"]
@@ -252,7 +251,7 @@ class Engine:
 
     # The program
 
-    def _find(self, kind: str, name: str, parse: Callable[[Any], ValueT]) -> Optional[ValueT]:
+    def _find[ValueT](self, kind: str, name: str, parse: Callable[[Any], ValueT]) -> ValueT | None:
         seconds = min(self._seconds, FIND_SECONDS)
         with suppress(ApplyError, ObserveError, ValueError, LookupError, TypeError, AttributeError):
             # The command `docker` takes twenty times the CPU of its question.
@@ -265,7 +264,7 @@ class Engine:
         what = f"describe the {kind} {name}"
         return self._parse_list(what, self._run(what, [kind, "inspect", name], seconds))[0]
 
-    def _inspect_all(self, kind: str, names: Sequence[str]) -> List[Any]:
+    def _inspect_all(self, kind: str, names: Sequence[str]) -> list[Any]:
         """Describe these containers or images, except those that have gone since they were listed."""
         if not names:
             return []
@@ -275,16 +274,16 @@ class Engine:
             self._check(what, done)
         return self._parse_list(what, done)
 
-    def _parse_list(self, what: str, done: Completed) -> List[Any]:
+    def _parse_list(self, what: str, done: Completed) -> list[Any]:
         try:
             return list(json.loads(done.out))
         except (ValueError, TypeError) as error:
             raise self._make_error(Refused, what, f"its answer is not JSON: {done.words[-200:]}") from error
 
-    def _spell(self, words: Sequence[str]) -> Tuple[str, ...]:
+    def _spell(self, words: Sequence[str]) -> tuple[str, ...]:
         return *self._program, *words
 
-    def _run(self, what: str, words: Sequence[str], seconds: Optional[float] = None) -> Completed:
+    def _run(self, what: str, words: Sequence[str], seconds: float | None = None) -> Completed:
         return self._check(what, self.host.run(self._spell(words), seconds or self._seconds))
 
     def _check(self, what: str, done: Completed) -> Completed:

@@ -7,7 +7,6 @@ import shutil
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import List, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
@@ -18,7 +17,7 @@ SECONDS = 120.0
 NOBODY = "osvc-ha-doctor-asks"
 
 
-def find_compose(host: Host) -> Optional[List[str]]:
+def find_compose(host: Host) -> list[str] | None:
     """Return the words that run Docker Compose; None if it is not installed."""
     with suppress(ApplyError):
         if host.run([DOCKER, "compose", "version"], SECONDS).code == 0:

@@ -7,7 +7,7 @@ import re
 import stat
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 from urllib.parse import quote
 
 from osvc_ha.cluster.alphabets import shown
@@ -51,7 +51,7 @@ class Reader:
         # parse_json accepts only objects, so the answer becomes the value of one.
         return parse_json(f'{{"answer": {body}}}', self.title)["answer"]
 
-    def _choose_version(self) -> Optional[str]:
+    def _choose_version(self) -> str | None:
         """Return the usual API version, or the nearest one that the engine supports; None when it does not say."""
         try:
             status, body = self._get("/version")
@@ -62,7 +62,7 @@ class Reader:
         oldest = _parse_version(reported.get("MinAPIVersion"))
         return _spell_version(max(min(USUAL, newest), oldest or (0, 0))) if newest else None
 
-    def _get(self, route: str) -> Tuple[int, str]:
+    def _get(self, route: str) -> tuple[int, str]:
         """Ask with HTTP/1.0, so that the answer is not chunked and ends with the connection."""
         try:
             answer = self._host.exchange(self._socket, f"GET {route} HTTP/1.0\r\nHost: localhost\r\n\r\n", self._seconds)
@@ -77,13 +77,13 @@ class Reader:
         return int(words[1]), body
 
 
-def _parse_version(text: object) -> Optional[Tuple[int, int]]:
+def _parse_version(text: object) -> tuple[int, int] | None:
     """Return ``1.44`` as (1, 44), because 1.9 is older than 1.10."""
     found = _VERSION.match(str(text))
     return (int(found.group(1)), int(found.group(2))) if found else None
 
 
-def _spell_version(version: Tuple[int, int]) -> str:
+def _spell_version(version: tuple[int, int]) -> str:
     return f"{version[0]}.{version[1]}"
 
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
-from typing import Dict, List
 
 # `iptables -F` removes only the second.
 JUMPS = (re.compile(r"^-A PREROUTING .*-j DOCKER$", re.MULTILINE), re.compile(r"^-A FORWARD .*-j DOCKER", re.MULTILINE))
@@ -33,7 +32,7 @@ def render_repair(saved: str, present: str, addresses: Collection[str]) -> str:
     now = _split_tables(present)
     own = [line for lines in before.values() for line in lines if line.startswith("-A DOCKER") and not line.startswith("-A DOCKER-USER")]
     bridges = {bridge for line in own for bridge in BRIDGE.findall(line)}
-    parts: List[str] = []
+    parts: list[str] = []
     for table, lines in before.items():
         there = now.get(table, [])
         missing = [line for line in lines if line not in there and _is_dockers(line, bridges) and not _is_outdated(line, addresses)]
@@ -44,9 +43,9 @@ def render_repair(saved: str, present: str, addresses: Collection[str]) -> str:
     return "".join(f"{part}\n" for part in parts)
 
 
-def _split_tables(text: str) -> Dict[str, List[str]]:
-    tables: Dict[str, List[str]] = {}
-    lines: List[str] = []
+def _split_tables(text: str) -> dict[str, list[str]]:
+    tables: dict[str, list[str]] = {}
+    lines: list[str] = []
     for line in text.splitlines():
         if line.startswith("*"):
             lines = tables.setdefault(line[1:], [])

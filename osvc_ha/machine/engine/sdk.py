@@ -6,7 +6,12 @@ import math
 import socket
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Dict, List, Optional
+from typing import Any
+
+lazy import docker
+lazy import docker.auth
+lazy import requests
+lazy from docker.errors import NotFound
 
 from osvc_ha.cluster.images import Image, parse_image
 from osvc_ha.host import Host
@@ -18,9 +23,6 @@ from .client import SECONDS, Engine
 from .errors import Absent, Refused, Unreachable
 from .values import DOCKER, ContainerDetails, RestartPolicy, Setup, parse_container, parse_setup
 
-if TYPE_CHECKING:
-    from docker import APIClient
-
 
 class Docker(Engine):
     """Stands for the Docker that the command `docker` would reach with the host's variables."""
@@ -28,7 +30,7 @@ class Docker(Engine):
     def __init__(self, host: Host, seconds: float = SECONDS) -> None:
         super().__init__(DOCKER, host, seconds)
         # Docker takes longer to tell the version of its API than to answer most calls.
-        self._version: Optional[str] = None
+        self._version: str | None = None
 
     def read_oldest_api(self) -> str:
         """Return the oldest version of the API that Docker accepts."""
@@ -40,7 +42,7 @@ class Docker(Engine):
         with self._calling("tell its setup") as api:
             return parse_setup(api.info())
 
-    def list_containers(self, *labels: str) -> List[ContainerDetails]:
+    def list_containers(self, *labels: str) -> list[ContainerDetails]:
         """Return the containers that have all of these labels, also the stopped ones."""
         with self._calling("list its containers") as api:
             ids = [entry["Id"] for entry in api.containers(all=True, quiet=True, filters={"label": list(labels)})]
@@ -78,13 +80,13 @@ class Docker(Engine):
         with self._calling(f"change the restart policy of {name}") as api:
             api.update_container(name, restart_policy=wanted)
 
-    def list_images(self) -> List[Image]:
+    def list_images(self) -> list[Image]:
         """Return all images, also those without a name."""
         with self._calling("list its images") as api:
             ids = sorted({entry["Id"] for entry in api.images()})
         return list(map(parse_image, self._inspect_all("image", ids)))
 
-    def list_image_names(self) -> List[str]:
+    def list_image_names(self) -> list[str]:
         """Return the names of all images, each as REPOSITORY:TAG."""
         with self._calling("list its images") as api:
             return [name for entry in api.images() for name in entry.get("RepoTags") or () if "<none>" not in name]
@@ -100,7 +102,7 @@ class Docker(Engine):
         with self._calling(f"remove the image {reference}") as api:
             api.remove_image(reference)
 
-    def list_volumes(self) -> Dict[str, str]:
+    def list_volumes(self) -> dict[str, str]:
         """Map each volume to its folder."""
         with self._calling("list its volumes") as api:
             return {volume["Name"]: volume["Mountpoint"] for volume in api.volumes()["Volumes"] or ()}
@@ -120,9 +122,7 @@ class Docker(Engine):
         with self._calling(f"describe the {kind} {name}", seconds) as api:
             return _choose_inspect(api, kind)(name)
 
-    def _inspect_all(self, kind: str, names: Sequence[str]) -> List[Any]:
-        from docker.errors import NotFound
-
+    def _inspect_all(self, kind: str, names: Sequence[str]) -> list[Any]:
         described = []
         with self._calling(f"describe its {kind}s") as api:
             for name in names:
@@ -132,13 +132,8 @@ class Docker(Engine):
         return described
 
     @contextmanager
-    def _calling(self, what: str, seconds: Optional[float] = None) -> Iterator[APIClient]:
+    def _calling(self, what: str, seconds: float | None = None) -> Iterator[docker.APIClient]:
         """Yield a connection for one call, and turn the SDK's errors into ours. An interruption of the command waits for the call."""
-        # Not at the top, because the import takes longer than most commands that load this module.
-        import docker
-        import docker.auth
-        import requests
-
         # The SDK fails on logins that the program accepts, such as an empty one. It has no option against reading them, and we need none.
         docker.auth.load_config = lambda *_, **__: docker.auth.AuthConfig({})
         seconds = math.ceil(seconds or self._seconds)
@@ -160,8 +155,8 @@ class Docker(Engine):
         return self.host.environ.get("DOCKER_HOST") or "its socket"
 
 
-def _choose_inspect(api: APIClient, kind: str) -> Callable[[str], Any]:
-    calls: Dict[str, Callable[[str], Any]] = {
+def _choose_inspect(api: docker.APIClient, kind: str) -> Callable[[str], Any]:
+    calls: dict[str, Callable[[str], Any]] = {
         "container": api.inspect_container,
         "image": api.inspect_image,
         "network": api.inspect_network,

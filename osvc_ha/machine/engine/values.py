@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from typing import Any, Dict, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import is_whole
@@ -31,8 +31,8 @@ class Mounted(NamedTuple):
     """Describes a mount. source: the path on the node; a tmpfs has none. volume: the name, unless it is a folder of the node."""
 
     target: str
-    source: Optional[str]
-    volume: Optional[str] = None
+    source: str | None
+    volume: str | None = None
 
 
 class Published(NamedTuple):
@@ -64,26 +64,26 @@ class ContainerDetails(NamedTuple):
     image_id: str = ""
     status: str = "created"
     is_running: bool = False
-    pid: Optional[int] = None
+    pid: int | None = None
     exit_code: int = 0
-    health: Optional[str] = None
+    health: str | None = None
     started_at: str = ""
     restart_count: int = 0
     restart_policy: RestartPolicy = RestartPolicy()
     host_name: str = ""
-    command: Tuple[str, ...] = ()
-    variables: Tuple[str, ...] = ()
-    labels: Dict[str, str] = {}  # noqa: RUF012
+    command: tuple[str, ...] = ()
+    variables: tuple[str, ...] = ()
+    labels: dict[str, str] = {}  # noqa: RUF012
     network_mode: str = ""
-    addresses: Dict[str, Address] = {}  # noqa: RUF012
-    wanted_ports: Tuple[Published, ...] = ()
-    open_ports: Tuple[Published, ...] = ()
-    mounts: Tuple[Mounted, ...] = ()
-    log_file: Optional[str] = None
+    addresses: dict[str, Address] = {}  # noqa: RUF012
+    wanted_ports: tuple[Published, ...] = ()
+    open_ports: tuple[Published, ...] = ()
+    mounts: tuple[Mounted, ...] = ()
+    log_file: str | None = None
     has_log_limit: bool = False
 
     @property
-    def address(self) -> Optional[Address]:
+    def address(self) -> Address | None:
         """Its address in its first network."""
         return next(iter(self.addresses.values()), None)
 
@@ -96,25 +96,25 @@ class ContainerDetails(NamedTuple):
 class NetworkDetails(NamedTuple):
     """Describes a network. bridge: its interface, unless an option names another. containers: id -> name; only Docker tells them."""
 
-    labels: Dict[str, str]
-    subnet: Optional[str]
-    gateway: Optional[str]
-    bridge: Optional[str]
+    labels: dict[str, str]
+    subnet: str | None
+    gateway: str | None
+    bridge: str | None
     has_dns: bool
-    containers: Dict[str, str]
+    containers: dict[str, str]
 
 
 class Event(NamedTuple):
     """Describes what Docker has done to a container."""
 
     action: str
-    signal: Optional[str] = None
+    signal: str | None = None
 
 
 class Setup(NamedTuple):
     """Describes how an engine is set up. root: the folder of Docker's files. uses_containerd: for its images."""
 
-    root: Optional[str]
+    root: str | None
     uses_containerd: bool
     uses_nftables: bool
 
@@ -154,7 +154,7 @@ def parse_container(described: Mapping[str, Any]) -> ContainerDetails:
     )
 
 
-def parse_inspection(text: str) -> Optional[ContainerDetails]:
+def parse_inspection(text: str) -> ContainerDetails | None:
     """Return the container in the output of `container inspect`; None if that has none. ObserveError for any other text."""
     try:
         return next(map(parse_container, json.loads(text.strip() or "[]")), None)
@@ -162,7 +162,7 @@ def parse_inspection(text: str) -> Optional[ContainerDetails]:
         raise ObserveError("the engine's answer describes no container; check that root's login there prints nothing") from error
 
 
-def _parse_addresses(networks: Mapping[str, Any]) -> Dict[str, Address]:
+def _parse_addresses(networks: Mapping[str, Any]) -> dict[str, Address]:
     return {name: Address(own["IPAddress"], own["IPPrefixLen"]) for name, own in networks.items() if own.get("IPAddress")}
 
 

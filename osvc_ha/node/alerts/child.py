@@ -44,7 +44,7 @@ def request_url(url: str) -> str:
             return ""
     except HTTPError as error:
         return f"the server has answered HTTP {error.code}"
-    except (OSError, ValueError, HTTPException):
+    except OSError, ValueError, HTTPException:
         return UNREACHED
 
 

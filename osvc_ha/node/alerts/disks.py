@@ -8,7 +8,6 @@ import shlex
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.mounts import plain
@@ -22,9 +21,9 @@ FULL = 90
 ROOMY = 85
 
 
-def measure_disks(host: Host) -> Dict[str, int]:
+def measure_disks(host: Host) -> dict[str, int]:
     """Map the mount point of each local disk to the percent in use, of its blocks or its inodes."""
-    points: Dict[str, str] = {}
+    points: dict[str, str] = {}
     for device, point, kind, options, *_ in (line.split() for line in (host.read(MOUNTS, lossy=True) or "").splitlines()):
         # The file of a folder by snapshots grows by itself, on a disk that is measured.
         is_disk = kind in LOCAL and not device.startswith("/dev/loop")
@@ -42,7 +41,7 @@ def measure_disks(host: Host) -> Dict[str, int]:
     return shares
 
 
-def find_full_disks(shares: Mapping[str, int], told: Collection[str], local: str) -> Dict[str, Finding]:
+def find_full_disks(shares: Mapping[str, int], told: Collection[str], local: str) -> dict[str, Finding]:
     """Return the findings, by key. told: the keys that people know of."""
     found = {}
     for point, share in shares.items():

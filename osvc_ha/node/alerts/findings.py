@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Dict, NamedTuple, Optional, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.freezes import Report, Reports
 from osvc_ha.cluster.reasons import DOWN, of_instances, state_of, waits_for_import
@@ -44,7 +44,7 @@ EXPIRING = re.compile(r"the certificate (.+?) of .+ (expire[sd] on [^;]+);")
 
 
 # Service -> why its clients are not served, or None if they are. One that this node cannot judge is left out.
-Clients = Mapping[str, Optional[str]]
+Clients = Mapping[str, str | None]
 
 
 class Finding(NamedTuple):
@@ -69,10 +69,10 @@ class _Past:
     failing: the nodes whose instance has failed, and has not been up since.
     """
 
-    nodes: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
     planned: bool = False
-    failed_at: Optional[float] = None
-    failing: Tuple[str, ...] = ()
+    failed_at: float | None = None
+    failing: tuple[str, ...] = ()
 
 
 def read_kind(key: str) -> str:
@@ -84,13 +84,13 @@ class Observer:
     """Follows the readings of one node. Only the way to a state tells a fault from a person's work."""
 
     def __init__(self) -> None:
-        self._pasts: Dict[str, _Past] = {}
-        self._announced: Set[str] = set()
-        self._moves: Dict[str, Tuple[float, Finding]] = {}
+        self._pasts: dict[str, _Past] = {}
+        self._announced: set[str] = set()
+        self._moves: dict[str, tuple[float, Finding]] = {}
 
     def list_findings(
         self, cluster: Cluster, reports: Reports, projects: Mapping[str, Sequence[str]], clients: Clients, told: Collection[str], now: float
-    ) -> Dict[str, Finding]:
+    ) -> dict[str, Finding]:
         """Take the next reading, and return what is wrong, by key. projects: the warnings about their backups. told: the ledger's keys."""
         self._note_announcements(cluster, reports)
         self._pasts = {path: self._pasts.get(path) or _Past() for path in cluster.objects}
@@ -159,7 +159,7 @@ class Observer:
             parts.append(f"These stay down: {_join_names(staying)}.")
         return Finding(" ".join((*parts, "Start it again, and see `osvc-ha status`")), LOST_SECONDS)
 
-    def _find_outage(self, service: Object, cluster: Cluster, reports: Reports) -> Optional[Finding]:
+    def _find_outage(self, service: Object, cluster: Cluster, reports: Reports) -> Finding | None:
         past = self._pasts[service.path]
         alive = cluster.alive()
         instances = [instance for node, instance in service.instances.items() if node in alive]
@@ -179,14 +179,14 @@ class Observer:
         return Finding(text, PATIENT_SECONDS if is_busy else DOWN_SECONDS)
 
 
-def _list_failing(service: Object, instances: Sequence[Instance], before: Collection[str]) -> Tuple[str, ...]:
+def _list_failing(service: Object, instances: Sequence[Instance], before: Collection[str]) -> tuple[str, ...]:
     """Return the nodes whose instance fails. The agents forget a failure at each new try, and a finding has to outlast those."""
     lacks_instance = sum(instance.avail == "up" for instance in instances) < service.count_wanted()
     trying = {one.node for one in instances if lacks_instance and one.node in before and one.avail != "up" and not one.frozen}
     return tuple(one.node for one in instances if one.state.endswith("failed") or one.node in trying)
 
 
-def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Optional[Finding]:
+def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Finding | None:
     """Return a finding for a service that is up and does not serve.
 
     The agents call an instance up whose store has no leader, or whose container answers only with errors.
@@ -199,7 +199,7 @@ def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Option
     return Finding(text, PATIENT_SECONDS if is_busy else DOWN_SECONDS)
 
 
-def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients: Clients) -> Optional[Ending]:
+def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients: Clients) -> Ending | None:
     """Return how something has ended that was told, and is no finding now; None if nobody can tell. node: that of the finding."""
     kind, _, name = key.partition(" ")
     if kind == LOST and name in cluster.nodes:
@@ -219,7 +219,7 @@ def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients
     return None if node in cluster.nodes and node not in cluster.alive() else Ending()
 
 
-def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[Tuple[str, Finding]]:
+def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[tuple[str, Finding]]:
     """Yield the warnings about copies, backups and certificates.
 
     Most others follow from a lost node or a failed service, and would repeat that message.

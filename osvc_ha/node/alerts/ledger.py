@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.node.alerts.findings import LOST, Ending, Finding, read_kind
@@ -41,7 +41,7 @@ class Ledger(NamedTuple):
     serial: int = 0
     sender: str = ""
     told: Mapping[str, str] = {}
-    unsent: Mapping[str, Tuple[Event, ...]] = {}
+    unsent: Mapping[str, tuple[Event, ...]] = {}
 
 
 class Change(NamedTuple):
@@ -87,8 +87,8 @@ def find_turn(ledger: Ledger, cluster: Cluster, is_behind: bool) -> Turn:
 
 
 def list_changes(
-    ledger: Ledger, findings: Mapping[str, Finding], end: Callable[[str, str], Optional[Ending]], witnesses: Collection[str]
-) -> List[Change]:
+    ledger: Ledger, findings: Mapping[str, Finding], end: Callable[[str, str], Ending | None], witnesses: Collection[str]
+) -> list[Change]:
     """Return the differences. end: as ``find_ending``, for a key and its node. witnesses: the other living nodes."""
     changes = [Change(key, found.text, True, found.node, found.hold) for key, found in findings.items() if key not in ledger.told]
     for key, node in ledger.told.items():
@@ -103,13 +103,13 @@ class Timers:
     """Knows since when this node has seen each change, and each ledger."""
 
     def __init__(self) -> None:
-        self._since: Dict[Tuple[str, bool], float] = {}
-        self._serial: Optional[int] = None
+        self._since: dict[tuple[str, bool], float] = {}
+        self._serial: int | None = None
         self._written_at = -math.inf
         self._tried_at = -math.inf
         self._begun_at = math.inf
 
-    def select_due(self, changes: Sequence[Change], ledger: Ledger, turn: Turn, now: float, not_before: float = -math.inf) -> List[Change]:
+    def select_due(self, changes: Sequence[Change], ledger: Ledger, turn: Turn, now: float, not_before: float = -math.inf) -> list[Change]:
         """Return what this node has to tell now. Once something is due, all that is half due goes into the same message."""
         self._begun_at = min(self._begun_at, now)
         if ledger.serial != self._serial:

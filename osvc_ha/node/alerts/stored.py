@@ -9,7 +9,7 @@ import hashlib
 import math
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Protocol, Tuple
+from typing import Any, NamedTuple, Protocol
 
 from osvc_ha.agents.config_files import config_file
 from osvc_ha.agents.moments import moment
@@ -33,10 +33,10 @@ CHANGING_SECONDS = 10.0
 class Settings(NamedTuple):
     """What is set up. urls: Apprise's. ping: the URL that is asked at intervals."""
 
-    urls: Tuple[str, ...] = ()
+    urls: tuple[str, ...] = ()
     ping: str = ""
 
-    def mark_urls(self) -> Dict[str, str]:
+    def mark_urls(self) -> dict[str, str]:
         """Map a mark that is no secret to each URL."""
         return {hashlib.sha256(url.encode()).hexdigest()[:8]: url for url in self.urls}
 
@@ -76,7 +76,7 @@ class SharedStore:
         self._path = path
         self._host = host
         self._text = ""
-        self._date: Optional[int] = None
+        self._date: int | None = None
         self._read_at = -math.inf
         self._changed_at = -math.inf
 
@@ -119,7 +119,7 @@ class LocalStore:
 def is_ledger_behind(cluster: Cluster, status: Mapping[str, Any]) -> bool:
     """Does a living node report a newer ledger than this one? status: the agent's document."""
 
-    def read_copy(node: str) -> Tuple[object, float]:
+    def read_copy(node: str) -> tuple[object, float]:
         if cluster.agent == "2.1":
             config = at(status, "monitor", "nodes", node, "services", "config", LEDGER)
             return config.get("csum"), float(config.get("updated") or 0)

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.monitors import reports_in
@@ -41,7 +41,7 @@ SETTLE_SECONDS = 20.0
 BLIND_SECONDS = 60.0
 # Services that take pings limit their rate.
 MOST_PINGING = 3
-Reading = Tuple[Cluster, Mapping[str, Any]]
+Reading = tuple[Cluster, Mapping[str, Any]]
 ListWarnings = Callable[[Cluster, Host], Mapping[str, Sequence[str]]]
 AskClients = Callable[[Cluster, Host], Clients]
 
@@ -55,7 +55,7 @@ class Teller:
         self._host = host
         self._ledger = Ledger()
         self._timers = Timers()
-        self._write_at: Optional[float] = None
+        self._write_at: float | None = None
 
     def read_ledger(self, fresh: bool = False) -> Ledger:
         """Return the stored ledger, or our own while that could not be stored."""
@@ -72,7 +72,7 @@ class Teller:
     def tell_changes(
         self,
         findings: Mapping[str, Finding],
-        end: Callable[[str, str], Optional[Ending]],
+        end: Callable[[str, str], Ending | None],
         turn_in: Callable[[Ledger], Turn],
         cluster: Cluster,
         settings: Settings,
@@ -123,7 +123,7 @@ class Alerts:
         list_warnings: ListWarnings,
         ask_clients: AskClients,
         host: Host,
-        open_store: Optional[Callable[[str], StoredText]] = None,
+        open_store: Callable[[str], StoredText] | None = None,
     ) -> None:
         open_store = open_store or partial(stored.SharedStore, host=host)
         self._read = read
@@ -138,7 +138,7 @@ class Alerts:
         self._clients: Clients = {}
         self._read_at = -math.inf
         self._settled_at = -math.inf
-        self._errors: Dict[str, str] = {}
+        self._errors: dict[str, str] = {}
 
     def watch_events(self, hosting: Hosting) -> None:
         """Check after each change of the cluster, until the node process ends."""

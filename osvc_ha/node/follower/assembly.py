@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.siblings import Siblings
@@ -28,12 +28,12 @@ class Order(NamedTuple):
     service: str
     like: Sequence[str]
     resync: float
-    runtime_dir: Optional[Path]
-    poke: Optional[Path]
+    runtime_dir: Path | None
+    poke: Path | None
     metrics_port: int
-    metrics_dir: Optional[Path]
+    metrics_dir: Path | None
 
-    def find_socket(self) -> Optional[Path]:
+    def find_socket(self) -> Path | None:
         """Return the socket for hooks."""
         of_proxy = (resource.config.runtime_dir for resource in self.followed if resource.system.name == "haproxy")
         home = self.runtime_dir or next(of_proxy, None)

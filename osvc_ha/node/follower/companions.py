@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Optional, Set, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -16,9 +15,9 @@ class Companions:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._all: Tuple[Companion, ...] = ()
+        self._all: tuple[Companion, ...] = ()
         # The systems whose own companions are among them.
-        self._systems: Set[str] = set()
+        self._systems: set[str] = set()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Let every companion follow. The first HaError is raised afterwards."""
@@ -26,7 +25,7 @@ class Companions:
             if system.name not in self._systems and system.failover.companions:
                 self._all = (*self._all, *system.failover.companions(self._host))
             self._systems.add(system.name)
-        failure: Optional[HaError] = None
+        failure: HaError | None = None
         for companion in self._all:
             try:
                 companion.follow(cluster, followed)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -28,7 +28,7 @@ class Elections:
         self._host = host
         self._ended = threading.Event()
         # By system, of the last check: its keywords may change.
-        self._seen: Dict[str, Tuple[Followed, Cluster]] = {}
+        self._seen: dict[str, tuple[Followed, Cluster]] = {}
 
     def __enter__(self) -> Elections:
         return self

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection
-from typing import Dict, List, Set
 
 from osvc_ha.agents.closing import read_restrictions
 from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, Restriction, read_words
@@ -40,12 +39,12 @@ class Firewall:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._enforced: List[Restriction] = []
-        self._mistakes: Dict[str, str] = {}
+        self._enforced: list[Restriction] = []
+        self._mistakes: dict[str, str] = {}
         self._inputs: object = None
         self._check_at = 0.0
-        self._seen: Set[str] = set()
-        self._unknown_since: Dict[str, float] = {}
+        self._seen: set[str] = set()
+        self._unknown_since: dict[str, float] = {}
 
     def follow(self, cluster: Cluster) -> None:
         """Close and open ports. A service with a wrong label keeps its rules. ApplyError when iptables fails."""

@@ -8,7 +8,7 @@ import socket
 import zlib
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Dict, List, Optional, TextIO, Tuple
+from typing import Any, TextIO
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine.logs import read_local_time
@@ -33,7 +33,7 @@ class Fields(logging.Formatter):
     def __init__(self, service: str) -> None:
         super().__init__()
         self._service = service
-        self._cluster: Optional[Cluster] = None
+        self._cluster: Cluster | None = None
 
     def wrap_reader(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
         """Return a function that reads the cluster, and keeps it for the next lines."""
@@ -44,7 +44,7 @@ class Fields(logging.Formatter):
 
         return noted
 
-    def collect_fields(self, record: logging.LogRecord) -> Dict[str, Any]:
+    def collect_fields(self, record: logging.LogRecord) -> dict[str, Any]:
         """Return the fields that are known."""
         found = {"at": round(record.created, 3), "from": record.name, "level": record.levelname.lower(), "message": record.getMessage()}
         if self._cluster:
@@ -73,7 +73,7 @@ class _Journal(logging.Handler):
             journal.sendto(text.encode(errors="replace"), JOURNAL)
 
 
-def make_handlers(form: str, fields: Fields, sink: Optional[TextIO] = None) -> List[logging.Handler]:
+def make_handlers(form: str, fields: Fields, sink: TextIO | None = None) -> list[logging.Handler]:
     """Return the handlers of a log. form: text, json, or journald for text and fields in the journal. sink: not standard error."""
     handler = logging.StreamHandler(sink)
     handler.setFormatter(fields if form == "json" else logging.Formatter(TEXT))
@@ -90,7 +90,7 @@ def begin_log(form: str, verbose: bool, service: str) -> Fields:
     return fields
 
 
-def parse_line(line: str) -> Tuple[float, str, str]:
+def parse_line(line: str) -> tuple[float, str, str]:
     """Return (seconds since the epoch, logger, message) of a line in either form. ValueError for another line."""
     if line.startswith("{"):
         try:

@@ -14,7 +14,7 @@ import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.cluster.addresses import remembering
@@ -88,15 +88,15 @@ class Watch:
         resync: float = 60.0,
         settle: float = 0.02,
         after: After = do_nothing,
-        tell: Optional[Callable[[str, Mapping[str, Health], Optional[Cluster]], None]] = None,
+        tell: Callable[[str, Mapping[str, Health], Cluster | None], None] | None = None,
         siblings: Callable[[Cluster], Sequence[Followed]] = list_no_siblings,
         seen: Sequence[Seen] = (),
-        count: Optional[Callable[[str, float, bool, Optional[Health]], None]] = None,
+        count: Callable[[str, float, bool, Health | None], None] | None = None,
     ) -> None:
         self._read = read
         self._followed = tuple(followed)
         self._siblings = siblings
-        self._more: Tuple[Followed, ...] = ()
+        self._more: tuple[Followed, ...] = ()
         self._host = host
         self._resync = resync
         self._settle = settle
@@ -113,8 +113,8 @@ class Watch:
         self._waker.setblocking(False)
         self._stopping = False
         self._failures = 0
-        self._said: dict[str, Tuple[str, ...]] = {}
-        self._before: Optional[Cluster] = None
+        self._said: dict[str, tuple[str, ...]] = {}
+        self._before: Cluster | None = None
         self.runs = 0
 
     def wake(self) -> None:

@@ -11,7 +11,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
+lazy from http.server import BaseHTTPRequestHandler
+lazy from socketserver import TCPServer
 
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
@@ -28,7 +30,7 @@ WRITE_EVERY = 5.0
 CLIENT_SECONDS = 2.0
 # Where each port has the metrics of all followers of its process.
 ALL_ROUTE = "/all"
-_EXPORTED: List[Meter] = []
+_EXPORTED: list[Meter] = []
 
 
 class Meter:
@@ -37,17 +39,17 @@ class Meter:
     port, directory: where to export; 0 and None for nowhere. A failure there is a warning, and the follower goes on.
     """
 
-    def __init__(self, service: str, port: int, directory: Optional[Path], host: Host) -> None:
+    def __init__(self, service: str, port: int, directory: Path | None, host: Host) -> None:
         self._service = service
         self._port = port
         self._directory = directory
         self._host = host
-        self._looks: Dict[str, Tuple[Followed, Cluster, Any]] = {}
-        self._counts: Dict[str, Mapping[str, float]] = {}
-        self._certificates: Dict[str, Tuple[Certificate, ...]] = {}
+        self._looks: dict[str, tuple[Followed, Cluster, Any]] = {}
+        self._counts: dict[str, Mapping[str, float]] = {}
+        self._certificates: dict[str, tuple[Certificate, ...]] = {}
         # By system: since when it has no leader and when that became known; how long it last had none.
-        self._leaderless: Dict[str, Tuple[float, float]] = {}
-        self._outages: Dict[str, float] = {}
+        self._leaderless: dict[str, tuple[float, float]] = {}
+        self._outages: dict[str, float] = {}
 
     def note_lost_leader(self, name: str, since: float) -> None:
         """Note that a group had no leader just now. since: when the leader was lost (time.monotonic)."""
@@ -63,7 +65,7 @@ class Meter:
         if had_no_leader and Measure("has_leader", 1) in _compute_measures(resource, cluster, actual):
             self._outages[name] = began - self._leaderless.pop(name)[0]
 
-    def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
+    def count(self, name: str, seconds: float, failed: bool, health: Health | None) -> None:
         """Count a reconcile that has ended."""
         more = {"reconciles_total": 1, "reconcile_failures_total": failed, "reconcile_seconds_total": seconds}
         counts = {key: self._counts.get(name, {}).get(key, 0) + value for key, value in more.items()}
@@ -84,7 +86,7 @@ class Meter:
         meters = tuple(_EXPORTED) if route == ALL_ROUTE else (self,)
         return render(measure for meter in meters for measure in meter._list_measures())
 
-    def _list_measures(self) -> List[Measure]:
+    def _list_measures(self) -> list[Measure]:
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
         for name, seen in self._looks.copy().items():
             found.setdefault(name, []).extend(_compute_measures(*seen))
@@ -142,10 +144,6 @@ def _compute_measures(resource: Followed, cluster: Cluster, actual: Any) -> Meas
 
 
 def _serve_metrics(port: int, page: Callable[[str], str], stack: ExitStack) -> None:
-    # Not at the top: most followers would carry it for nothing.
-    from http.server import BaseHTTPRequestHandler
-    from socketserver import TCPServer
-
     class Handler(BaseHTTPRequestHandler):
         timeout = CLIENT_SECONDS
 

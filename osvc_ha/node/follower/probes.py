@@ -9,7 +9,6 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
-from typing import Dict, FrozenSet, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
 from osvc_ha.cluster.links import Link
@@ -34,7 +33,7 @@ TICK = 0.002
 # No connection has stalled in a shorter silence.
 AWAY_SECONDS = 5.0
 
-Places = Mapping[str, Tuple[str, int]]
+Places = Mapping[str, tuple[str, int]]
 
 
 def list_places(cluster: Cluster) -> Places:
@@ -56,7 +55,7 @@ class Answers:
 
     def __init__(self) -> None:
         self.answered_at: Mapping[str, float] = {}
-        self.deaf: FrozenSet[str] = frozenset()
+        self.deaf: frozenset[str] = frozenset()
 
     def note_round(self, began: float, answered: Collection[str], listening: Collection[str]) -> None:
         """Take the result of one round. A node that has never answered may be behind a firewall, so nothing is known of it."""
@@ -68,11 +67,11 @@ class Answers:
 ANSWERS = Answers()
 
 
-def probe(places: Places, count: int, answers: Optional[Answers] = None) -> Dict[str, List[float]]:
+def probe(places: Places, count: int, answers: Answers | None = None) -> dict[str, list[float]]:
     """Map each node to the round trips, in seconds, of those of ``count`` requests that were answered."""
     listening = set()
-    found: Dict[str, List[float]] = {node: [] for node in places}
-    waiting: Dict[int, Tuple[str, socket.socket, float]] = {}
+    found: dict[str, list[float]] = {node: [] for node in places}
+    waiting: dict[int, tuple[str, socket.socket, float]] = {}
     watch = select.poll()
     with contextlib.ExitStack() as stack:
         for node, place in places.items():
@@ -104,7 +103,7 @@ def probe(places: Places, count: int, answers: Optional[Answers] = None) -> Dict
     return found
 
 
-def _read_round_trip(sent: socket.socket, code: int, at_least: float) -> Optional[float]:
+def _read_round_trip(sent: socket.socket, code: int, at_least: float) -> float | None:
     """Return the seconds of a request's round trip; None if it has failed.
 
     The kernel does not time a refusal. at_least: for how long the request was seen unanswered, which a busy machine cannot inflate.
@@ -114,7 +113,7 @@ def _read_round_trip(sent: socket.socket, code: int, at_least: float) -> Optiona
     return at_least if code == errno.ECONNREFUSED else None
 
 
-def measure_links(cluster: Cluster) -> Tuple[Link, ...]:
+def measure_links(cluster: Cluster) -> tuple[Link, ...]:
     """Return the links from this node, measured now."""
     found = probe(list_places(cluster), PROBES).items()
     return tuple(Link(node, 1000 * sorted(trips)[len(trips) // 2] if trips else None, PROBES, PROBES - len(trips)) for node, trips in found)
@@ -126,10 +125,10 @@ class Surveyor:
     def __init__(self, wake: Callable[[], None], host: Host) -> None:
         self._wake = wake
         self._host = host
-        self._cluster: Optional[Cluster] = None
+        self._cluster: Cluster | None = None
         self._places: Places = {}
         self._ended = threading.Event()
-        self._thread: Optional[Thread] = None
+        self._thread: Thread | None = None
 
     def follow(self, cluster: Cluster) -> None:
         """Take over the nodes to probe. The thread begins when there is a node on another machine."""

@@ -7,7 +7,6 @@ import os
 from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.push import Push, pushing
 from osvc_ha.agents.siblings import list_resources
@@ -34,7 +33,7 @@ class Teller:
         self._service = service
         self._host = host
         self._open = ExitStack()
-        self._push: Optional[Push] = None
+        self._push: Push | None = None
 
     def __enter__(self) -> Teller:
         self._write(Seen(pid=os.getpid()))
@@ -45,7 +44,7 @@ class Teller:
     def __exit__(self, *_: object) -> None:
         self._open.close()
 
-    def tell(self, problem: str, systems: Mapping[str, Health], cluster: Optional[Cluster]) -> None:
+    def tell(self, problem: str, systems: Mapping[str, Health], cluster: Cluster | None) -> None:
         """Report one check."""
         systems = {name: health.through(clean) for name, health in systems.items()}
         seen = Seen(os.getpid(), self._host.now(), clean(problem), systems)

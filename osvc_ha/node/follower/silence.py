@@ -38,7 +38,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -69,7 +69,7 @@ def is_shared(witnesses: int, members: int) -> bool:
 class _Node:
     """Another node of a group. cluster: of the follower's last check."""
 
-    def __init__(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
+    def __init__(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, place: tuple[str, int], cluster: Cluster) -> None:
         self.one = resource
         self.neighbours = neighbours
         self.name = name
@@ -143,9 +143,9 @@ class Listener:
         self._wake = wake
         self._host = host
         # By system and name. Always replaced and never changed, because the thread reads it.
-        self._nodes: Mapping[Tuple[str, str], _Node] = {}
+        self._nodes: Mapping[tuple[str, str], _Node] = {}
         # System -> the node that was last seen with the role.
-        self._heads: Dict[str, str] = {}
+        self._heads: dict[str, str] = {}
         self._ended = threading.Event()
         # Wakes the thread while it listens to nobody.
         self._needed = threading.Event()
@@ -207,7 +207,7 @@ class Listener:
         return known
 
     def _listen(self) -> None:
-        nodes: Tuple[_Node, ...] = ()
+        nodes: tuple[_Node, ...] = ()
         while True:
             if nodes:
                 self._ended.wait(min(node.pause for node in nodes))

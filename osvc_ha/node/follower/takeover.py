@@ -22,7 +22,7 @@ import threading
 import time
 from collections.abc import Callable, Collection
 from dataclasses import replace
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.addresses import remembering
 from osvc_ha.cluster.types import Cluster
@@ -51,12 +51,12 @@ class Takeovers:
         self._host = host
         self._wake = wake
         self._deaths = Deaths(self._note_death, host)
-        self._followed: Dict[str, Followed] = {}
-        self._seen: Dict[str, Tuple[Cluster, Any]] = {}
-        self._cluster: Optional[Cluster] = None
+        self._followed: dict[str, Followed] = {}
+        self._seen: dict[str, tuple[Cluster, Any]] = {}
+        self._cluster: Cluster | None = None
         self._running = threading.Lock()
         # When a system's takeover after a death last asked for anything.
-        self._asked: Dict[str, float] = {}
+        self._asked: dict[str, float] = {}
 
     def __enter__(self) -> Takeovers:
         self._deaths.__enter__()
@@ -87,8 +87,8 @@ class Takeovers:
         May be called from any thread, after the loop's first check. lost: nodes that have died, although OpenSVC may not know it yet. For
         the plan they are not alive, and they are not asked anything.
         """
-        steps: List[Step] = []
-        reasons: Tuple[str, ...] = ()
+        steps: list[Step] = []
+        reasons: tuple[str, ...] = ()
         trouble = ""
         before = self._seen.get(resource.system.name)
         group = resource.system.failover.neighbours

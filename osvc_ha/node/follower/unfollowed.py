@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import time
-from typing import Dict, Optional, Set
 
 from osvc_ha.agents import servers
 from osvc_ha.agents.push import push
@@ -29,10 +28,10 @@ class Unfollowed:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._deaths: Optional[Deaths] = None
-        self._cluster: Optional[Cluster] = None
-        self._watched: Dict[int, Server] = {}
-        self._reported: Set[Server] = set()
+        self._deaths: Deaths | None = None
+        self._cluster: Cluster | None = None
+        self._watched: dict[int, Server] = {}
+        self._reported: set[Server] = set()
 
     def follow(self, cluster: Cluster) -> None:
         """Watch the servers that the drivers name now. ObserveError when their files cannot be read."""

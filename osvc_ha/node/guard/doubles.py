@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-from typing import Dict, Tuple
 
 from osvc_ha.agents.holds import stop_instance_here
 from osvc_ha.cluster.fencing import list_runners, list_surplus
@@ -28,8 +27,8 @@ class Doubles:
         self._state = state
         self._host = host
         # By service and node.
-        self._seen_at: Dict[Tuple[str, str], float] = {}
-        self._asking: Dict[Tuple[str, str], Thread] = {}
+        self._seen_at: dict[tuple[str, str], float] = {}
+        self._asking: dict[tuple[str, str], Thread] = {}
 
     @property
     def is_waiting(self) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Callable, Mapping
-from typing import Any, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents import holds
@@ -30,7 +30,7 @@ LEAST_SECONDS = 0.2
 # For a trouble that lasts, such as a node's two dead peers.
 LASTING_SECONDS = 2.0
 # Whether the reading has to begin after the call -> the cluster, and the agent's document.
-Read = Callable[[bool], Tuple[Cluster, Mapping[str, Any]]]
+Read = Callable[[bool], tuple[Cluster, Mapping[str, Any]]]
 
 
 class Mending:
@@ -43,8 +43,8 @@ class Mending:
         self._host = hosting.host
         self._doubles = Doubles(state, hosting.host)
         # The instances' flags, with their times, that are known to be a person's.
-        self._personal: Set[Tuple[str, float]] = set()
-        self._failure: Optional[str] = None
+        self._personal: set[tuple[str, float]] = set()
+        self._failure: str | None = None
 
     def run(self) -> None:
         """Work until the node process ends."""

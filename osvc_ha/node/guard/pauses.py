@@ -8,7 +8,6 @@ from __future__ import annotations
 import signal
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, List, Set
 
 from osvc_ha.agents.sources.engine_events import EngineEvents
 from osvc_ha.cluster.conventions import FENCED_FILE
@@ -30,7 +29,7 @@ class Pauses:
         self._engine = engine
         self._host = host
         # Service -> the freezers of its containers. They are kept for when the engine does not answer.
-        self._freezers: Dict[str, Set[Path]] = {}
+        self._freezers: dict[str, set[Path]] = {}
 
     def is_paused(self, path: str, duty: Duty) -> bool:
         """Is a service paused, or marked for its stop?"""
@@ -71,17 +70,17 @@ class Pauses:
             with suppress(HaError):
                 self._host.replace(Path(duty.directory, FENCED_FILE), "")
 
-    def _find_freezers(self, duty: Duty) -> Set[Path]:
+    def _find_freezers(self, duty: Duty) -> set[Path]:
         top = freezer.find_top()
         cgroups = (freezer.locate_own_cgroup(pid, top, self._host) for pid in self._list_container_pids(duty))
         return {Path(cgroup, "cgroup.freeze") for cgroup in cgroups if cgroup}
 
-    def _list_container_pids(self, duty: Duty) -> List[int]:
+    def _list_container_pids(self, duty: Duty) -> list[int]:
         """A container that a person has paused with the engine is left to that person."""
         containers = (self._engine.find_container(engine, name) for engine, name in duty.containers)
         return [one.pid for one in containers if one and one.pid and self._host.alive(one.pid) and one.status != "paused"]
 
-    def _list_program_pids(self, duty: Duty) -> List[int]:
+    def _list_program_pids(self, duty: Duty) -> list[int]:
         identities = {f"{name}={duty.identity}" for name in IDENTITIES}
         resources = {f"OPENSVC_RID={rid}" for rid in duty.programs}
 

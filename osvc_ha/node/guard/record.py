@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.jobs.process import DIRECTORY
 from osvc_ha.cluster.fencing import Duty
@@ -19,16 +19,16 @@ class Record(NamedTuple):
 
     local: str
     agent: str
-    nodes: Tuple[str, ...]
+    nodes: tuple[str, ...]
     needs_majority: bool
-    duties: Dict[str, Duty]
+    duties: dict[str, Duty]
     is_excused: bool = False
 
 
 FORMAT = Format(Record, 1)
 
 
-def load_record(host: Host) -> Optional[Record]:
+def load_record(host: Host) -> Record | None:
     """Return the record of an earlier process; None after a boot."""
     try:
         return FORMAT.load(host.read(FILE, lossy=True) or "", FILE)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from typing import Optional
 
 from osvc_ha.agents.sources.engine_events import EngineEvents
 from osvc_ha.cluster.majority import Backing, Terms
@@ -19,7 +18,7 @@ class State:
     def __init__(self, engine: EngineEvents, host: Host) -> None:
         self.turn = threading.Lock()
         self.backing = Backing()
-        self.terms: Optional[Terms] = None
+        self.terms: Terms | None = None
         self.record = load_record(host)
         self.pauses = Pauses(engine, host)
         self.stops = Stops(self.pauses, host)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 from contextlib import suppress
-from typing import Dict, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.agents import holds
 from osvc_ha.cluster.fencing import Duty
@@ -40,7 +40,7 @@ class Stops:
     def __init__(self, pauses: Pauses, host: Host) -> None:
         self._pauses = pauses
         self._host = host
-        self._stops: Dict[str, Stop] = {}
+        self._stops: dict[str, Stop] = {}
         self._turns = threading.Semaphore(AT_ONCE)
 
     def is_stopping(self, path: str) -> bool:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Dict
-
 from osvc_ha.host import Host
 from osvc_ha.machine.reboots import Watchdog
 from osvc_ha.node.feed import NodeFeed
@@ -15,7 +13,7 @@ from osvc_ha.node.guard.watch import Watch
 from osvc_ha.node.workers import Work
 
 
-def list_guard_work(feed: NodeFeed, host: Host) -> Dict[str, Work]:
+def list_guard_work(feed: NodeFeed, host: Host) -> dict[str, Work]:
     """Return its threads by name. What they know, and the watchdog's device, outlive a thread that fails."""
     state = State(feed.engine, host)
     watchdog = Watchdog(host)

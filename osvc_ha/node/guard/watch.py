@@ -6,7 +6,6 @@ import logging
 import os
 import threading
 from contextlib import suppress
-from typing import Optional
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents import holds
@@ -52,7 +51,7 @@ class Watch:
         self._judged_at = hosting.host.monotonic()
         self._config: Sections = {}
         self._was_frozen = False
-        self._failure: Optional[str] = None
+        self._failure: str | None = None
 
     def run(self) -> None:
         """Work until the node process ends."""

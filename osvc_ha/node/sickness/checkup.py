@@ -6,7 +6,6 @@ import logging
 import math
 import threading
 from pathlib import Path
-from typing import List, Optional, Set
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.holds import UNFIT
@@ -46,8 +45,8 @@ class Checkup:
         self.directories = list(ALWAYS)
         self._listed_at = -math.inf
         self._rules_checked_at = -math.inf
-        self._rules_lost_at: Optional[float] = None
-        self._rules_error: Optional[str] = None
+        self._rules_lost_at: float | None = None
+        self._rules_error: str | None = None
 
     def run(self, hosting: Hosting) -> None:
         """Check until the node process ends."""
@@ -70,7 +69,7 @@ class Checkup:
             self.directories = list_directories(cluster, hosting.host)
             self._listed_at = hosting.host.monotonic()
 
-    def _note_faults(self, faults: List[Fault], host: Host) -> None:
+    def _note_faults(self, faults: list[Fault], host: Host) -> None:
         was_sick = self.condition.is_sick
         self.condition = follow_condition(self.condition, faults, host.monotonic())
         if self.condition.is_sick == was_sick:
@@ -110,12 +109,12 @@ def _feed_agent(hosting: Hosting) -> None:
         reserve.spend_reserve(reserve.DIRECTORY)
 
 
-def _list_addresses(host: Host) -> Set[str]:
+def _list_addresses(host: Host) -> set[str]:
     containers = open_engine(DOCKER, host, ENGINE_SECONDS).list_containers()
     return {address.ip for container in containers for address in container.addresses.values()}
 
 
-def _find_lost_rules(host: Host) -> List[Fault]:
+def _find_lost_rules(host: Host) -> list[Fault]:
     """Rules that cannot be read are not known to be gone."""
     try:
         return [LOST_RULES] if has_lost_rules(host) else []
@@ -124,7 +123,7 @@ def _find_lost_rules(host: Host) -> List[Fault]:
 
 
 @answerable
-def list_own_faults(host: Host, directories: List[Path]) -> List[str]:
+def list_own_faults(host: Host, directories: list[Path]) -> list[str]:
     """Return why this node should take nothing over from a sick one."""
     faults = (*find_disk_faults(directories, strictly=True), *_find_lost_rules(host))
     return [fault.why for fault in faults] or (["it has just been sick"] if UNFIT.exists() else [])

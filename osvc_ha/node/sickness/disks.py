@@ -7,7 +7,6 @@ import os
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, List
 
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.agents.sources.engine_rules import locate_engine_files
@@ -21,7 +20,7 @@ from osvc_ha.planner.registry import find_systems, load_system
 ALWAYS = (Path("/var/lib/osvc_ha"), Path("/var/lib/opensvc"), Path("/run/osvc_ha"))
 
 
-def list_directories(cluster: Cluster, host: Host) -> List[Path]:
+def list_directories(cluster: Cluster, host: Host) -> list[Path]:
     """Return the directories that this node's services need. A failover service's own volume would move with it, so it is left out."""
     found = [*ALWAYS, locate_engine_files(host)]
     stores = set(find_systems("backup"))
@@ -33,9 +32,9 @@ def list_directories(cluster: Cluster, host: Host) -> List[Path]:
     return found
 
 
-def find_disk_faults(directories: Iterable[Path], strictly: bool) -> List[Fault]:
+def find_disk_faults(directories: Iterable[Path], strictly: bool) -> list[Fault]:
     """Return what is wrong with the disks of these directories. One that does not exist is left out."""
-    by_device: Dict[int, Path] = {}
+    by_device: dict[int, Path] = {}
     for directory in directories:
         with suppress(OSError):
             by_device.setdefault(directory.stat().st_dev, directory)

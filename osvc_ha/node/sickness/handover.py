@@ -6,7 +6,7 @@ import logging
 import math
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Dict, List, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.agents import holds
 from osvc_ha.agents.failures import clear_failure, give_way
@@ -47,9 +47,9 @@ class Giver:
         self._checkup = checkup
         self._hosting = hosting
         self._host = hosting.host
-        self._tries: Dict[str, Tries] = {}
-        self._ordered_at: Dict[str, float] = {}
-        self._said: Dict[str, str] = {}
+        self._tries: dict[str, Tries] = {}
+        self._ordered_at: dict[str, float] = {}
+        self._said: dict[str, str] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""
@@ -92,7 +92,7 @@ class Giver:
         due = [path for path in work if self._is_due(path)]
         of_each(lambda path: self._attempt(path, work[path]), due, AT_ONCE)
 
-    def _list_healthy_peers(self, cluster: Cluster) -> List[str]:
+    def _list_healthy_peers(self, cluster: Cluster) -> list[str]:
         """Ask the peers. One that does not answer, as one of an earlier release, gets nothing."""
 
         def check_peer(node: str) -> None:

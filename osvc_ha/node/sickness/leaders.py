@@ -6,7 +6,6 @@ import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Tuple
 
 from osvc_ha.agents.siblings import Evaluated, Siblings, list_resources
 from osvc_ha.cluster.types import Cluster
@@ -20,7 +19,7 @@ from osvc_ha.plugins.terminal.service import evaluate_quickly
 LOG = logging.getLogger("osvc_ha.sickness")
 
 
-def list_stores(path: str, cluster: Cluster, evaluated: Evaluated, host: Host) -> Tuple[Followed, ...]:
+def list_stores(path: str, cluster: Cluster, evaluated: Evaluated, host: Host) -> tuple[Followed, ...]:
     """Return those resources of a service that have a leader to move. etcd elects another within a second or two by itself."""
     rids = [rid for rid, name in list_resources(cluster.object(path).config).items() if operations_of(name).switchover]
     return Siblings(path, rids, evaluate_quickly(cluster, evaluated), host)(cluster)

@@ -6,9 +6,9 @@ import os
 import re
 import stat
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Dict, List
+from typing import Any
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster, short_name
@@ -54,7 +54,7 @@ def in_files(
         durable.make_folders(to, 0o700)
         with host.lock(to / f".{name}.lock", 1.0):
             older = _list_numbered(to, name, suffix, host)
-            file = to / f"{name}-{max(older, default=0) + 1:06}-{datetime.now(timezone.utc):{TIME}}Z.{suffix}"
+            file = to / f"{name}-{max(older, default=0) + 1:06}-{datetime.now(UTC):{TIME}}Z.{suffix}"
             _write_whole(to / f".{name}.part", file, lambda part: save(wanted, part, host))
             for number in sorted(older, reverse=True)[storage.keep - 1 :]:
                 older[number].unlink()
@@ -63,7 +63,7 @@ def in_files(
             raise ApplyError(f"{file} is saved, but --command has failed: {done.words}")
         return str(file)
 
-    def saved(config: Any, storage: Storage, host: Host) -> List[Saved]:
+    def saved(config: Any, storage: Storage, host: Host) -> list[Saved]:
         files = (file for _, file in sorted(_list_numbered(storage.folder, short_name(config.path), suffix, host).items()))
         return [Saved(str(path), datetime.strptime(path.stem[-16:], f"{TIME}%z").timestamp(), path.stat().st_size) for path in files]
 
@@ -92,7 +92,7 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
             raise ApplyError(f"{folder}: cannot be packed: {done.words}")
 
     durable.make_folders(to, 0o700)
-    file = to / f"{name}-cold-{datetime.now(timezone.utc):{TIME}}Z.tar"
+    file = to / f"{name}-cold-{datetime.now(UTC):{TIME}}Z.tar"
     with host.lock(to / f".{name}.lock", 1.0):
         _write_whole(to / f".{name}.part", file, pack)
     return file
@@ -104,7 +104,7 @@ def _refuse_links(folder: Path) -> None:
             raise UnsafePlan(f"{folder}: {entry!r} is a symbolic link, which a container may have made; put its target in its place")
 
 
-def _list_numbered(folder: Path, name: str, suffix: str, host: Host) -> Dict[int, Path]:
+def _list_numbered(folder: Path, name: str, suffix: str, host: Host) -> dict[int, Path]:
     """Map each backup's number to its file. After a jump of the clock, their times would not say which is the oldest."""
     found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", other) for other in host.names(folder))
     return {int(match[1]): folder / match[0] for match in found if match}

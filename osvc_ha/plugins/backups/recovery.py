@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple, Optional, Tuple, Union
+from typing import Any, NamedTuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import Words, list_words, spell_words
@@ -22,7 +22,7 @@ class Holding(NamedTuple):
     """What a survivor has. words: for a person. rank: higher for newer data; () without data."""
 
     words: str
-    rank: Tuple[Union[int, float], ...] = ()
+    rank: tuple[int | float, ...] = ()
 
 
 class Order(NamedTuple):
@@ -35,7 +35,7 @@ class Order(NamedTuple):
     command: str
     may_fail: bool = False
     patience: float = 0.0
-    om: Optional[Words] = None
+    om: Words | None = None
 
 
 class Recovery(NamedTuple):

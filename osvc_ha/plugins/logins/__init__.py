@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable
-from typing import Optional, Protocol, cast
+from typing import Protocol, cast
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
@@ -58,12 +58,12 @@ def read_admin_password(store: Store, host: Host) -> str:
     return generated
 
 
-def read_login(binding: Binding, host: Host) -> Optional[Login]:
+def read_login(binding: Binding, host: Host) -> Login | None:
     """Return the login in a binding's sec object; None without a readable one."""
     return read_record(binding.sec, host)
 
 
-def read_record(sec: str, host: Host) -> Optional[Login]:
+def read_record(sec: str, host: Host) -> Login | None:
     """Return the login in a sec object, whichever binding it is of; None without a readable one."""
     try:
         login = LOGIN_FORMAT.load(service_login.Sec(sec, host).read_plain(RECORD), sec)

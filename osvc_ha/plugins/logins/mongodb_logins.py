@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Dict, List, Optional
+from typing import Any
 
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError
@@ -61,7 +61,7 @@ def _read_owner(database: Any) -> str:
     return "".join(privilege["resource"].get("collection", "") for role in roles for privilege in role["privileges"])
 
 
-def _read_maker(database: Any, user: str) -> Optional[str]:
+def _read_maker(database: Any, user: str) -> str | None:
     """Return whose mark a user has; "" for a person's user, and None without the user."""
     return next((found.get("customData", {}).get("osvc_ha", "") for found in database.command("usersInfo", user)["users"]), None)
 
@@ -94,12 +94,12 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
                 client[earlier["db"]].command("dropUser", earlier["user"], writeConcern=MAJORITY)
 
 
-def _list_users(client: Any, access: Access) -> List[Dict[str, Any]]:
+def _list_users(client: Any, access: Access) -> list[dict[str, Any]]:
     """Return the users that a binding has made, in all databases."""
     return list(client.admin.command("usersInfo", {"forAllDBs": True}, filter={"customData.osvc_ha": access.binding.key})["users"])
 
 
-def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
+def _list_roles(access: Access) -> Iterator[dict[str, str]]:
     """Yield the user's roles. One without @DATABASE holds in each database of the binding."""
     for right in ("read" if access.binding.read_only else "readWrite", *access.binding.rights):
         role, _, named = right.partition("@")

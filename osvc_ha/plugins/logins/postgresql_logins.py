@@ -15,7 +15,6 @@ import re
 import shutil
 from base64 import b64decode, b64encode
 from collections.abc import Iterable
-from typing import Dict, Set
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
@@ -173,7 +172,7 @@ def _draft_withdrawal(user: str, session: _Admin) -> str:
     )
 
 
-def _read_logins(session: _Admin) -> Dict[str, Set[str]]:
+def _read_logins(session: _Admin) -> dict[str, set[str]]:
     """Map each login of a binding to its attributes and roles. An application may have named a role, so only plain names count."""
     attributes = ", ".join(f"CASE WHEN {column} THEN '{name}' END" for name, column in ATTRIBUTES.items())
     rows = session.ask(f"""

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator
 from contextlib import closing
-from typing import List, Tuple
 
 from redis import AuthenticationError, ResponseError
 
@@ -77,7 +76,7 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
     _change_all_members(access, admin, *marks, *earlier, ("ACL", "SETUSER", user, *login, *rules))
 
 
-def _list_rules(access: Access, before_7: bool) -> List[str]:
+def _list_rules(access: Access, before_7: bool) -> list[str]:
     """Return the ACL rules of a login. A later rule wins."""
     rules = ["~*", "&*", "+@all", "-@dangerous", *USUAL.split(), *REDIS_INSPECTION]
     if access.database:
@@ -121,7 +120,7 @@ def _name_mark(access: Access) -> str:
     return f"{MARK}{access.database}:{access.owner}"
 
 
-def _list_marks(master: Peer) -> Iterator[Tuple[str, str, str]]:
+def _list_marks(master: Peer) -> Iterator[tuple[str, str, str]]:
     for name in call(master, SECONDS, "ACL", "USERS"):
         if name.startswith(MARK):
             database, _, owner = name.removeprefix(MARK).partition(":")

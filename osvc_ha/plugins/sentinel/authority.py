@@ -41,7 +41,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import Optional, Tuple
 
 
 @dataclass(frozen=True)
@@ -73,8 +72,8 @@ class Claim:
 class View:
     """One vote for each configured Sentinel and one claim for each server, in any order."""
 
-    votes: Tuple[Vote, ...]
-    claims: Tuple[Claim, ...]
+    votes: tuple[Vote, ...]
+    claims: tuple[Claim, ...]
 
 
 @dataclass(frozen=True)
@@ -83,10 +82,10 @@ class Grant:
 
     node: str
     reason: str
-    revoked: Tuple[str, ...] = ()
+    revoked: tuple[str, ...] = ()
 
 
-def find_grant(view: View) -> Optional[Grant]:
+def find_grant(view: View) -> Grant | None:
     """Return the one node that may take writes, or None when that is not certain. The module's text has the rules."""
     reasons = {claim.node: _explain_entitlement(claim.node, view) for claim in view.claims if claim.role == "master"}
     entitled = {node: reason for node, reason in reasons.items() if reason is not None}
@@ -108,7 +107,7 @@ def find_named_master(view: View) -> str:
     return ""
 
 
-def _explain_entitlement(node: str, view: View) -> Optional[str]:
+def _explain_entitlement(node: str, view: View) -> str | None:
     if find_named_master(view) == node and not _is_contested(node, view):
         return f"{node} says it is the master and a majority of the Sentinels names it"
     if _wins_by_epoch(node, view):
@@ -128,7 +127,7 @@ def _is_deposed(node: str, view: View) -> bool:
     return any(vote.deposing for vote in _list_answers(view) if vote.master == node)
 
 
-def _list_answers(view: View) -> Tuple[Vote, ...]:
+def _list_answers(view: View) -> tuple[Vote, ...]:
     return tuple(vote for vote in view.votes if vote.answered)
 
 

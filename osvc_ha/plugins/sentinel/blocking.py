@@ -6,7 +6,7 @@ import inspect
 import socket
 from collections.abc import Sequence
 from contextlib import closing
-from typing import Any, List
+from typing import Any
 
 import redis
 
@@ -66,7 +66,7 @@ class Session:
         except redis.RedisError as error:
             raise Failure(peer, error) from error
 
-    def ask(self, commands: Sequence[Command]) -> List[Any]:
+    def ask(self, commands: Sequence[Command]) -> list[Any]:
         """Send the commands in one packet, and return their replies. The reply to a refused command is its RedisError."""
         sent = False
         try:

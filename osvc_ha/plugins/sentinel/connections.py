@@ -14,7 +14,7 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Dict, List, Optional, Tuple, Union
+from typing import TYPE_CHECKING
 
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
@@ -26,7 +26,7 @@ from .protocol import Incomplete, Refusal, Reply, encode, parse
 if TYPE_CHECKING:
     import ssl
 
-Command = Tuple[str, ...]
+Command = tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Peer:
     port: int
     username: str = ""
     secret: str = ""
-    tls: Optional[Tls] = None
+    tls: Tls | None = None
     lane: str = ""
 
     def __repr__(self) -> str:
@@ -62,7 +62,7 @@ class Silence:
     reached: bool = False
 
 
-Answer = Union[List[Reply], Silence]
+Answer = list[Reply] | Silence
 
 
 class Link:
@@ -74,22 +74,22 @@ class Link:
         self.done = False
         self.denied = False
         self.wants_to_write = True
-        self._socket: Optional[socket.socket] = None
-        self._tls: Optional[ssl.SSLSocket] = None
+        self._socket: socket.socket | None = None
+        self._tls: ssl.SSLSocket | None = None
         self._secured = peer.tls is None
         self._outgoing = b""
         self._incoming = bytearray()
         self._expected = 0
         self._skip = 0
         self._trips = 0.0
-        self._replies: List[Reply] = []
-        self._silence: Optional[Silence] = None
+        self._replies: list[Reply] = []
+        self._silence: Silence | None = None
 
     def begin(self, commands: Sequence[Command]) -> None:
         """Queue the commands, after connecting and logging in if there is no connection."""
         self.done = False
         self._replies = []
-        login: List[Command] = []
+        login: list[Command] = []
         # With half a round trip for jitter.
         self._trips = 1.5
         if self._socket is None:
@@ -221,9 +221,9 @@ class Links:
     """The open connections of one thread. ``links()`` gives each thread its own."""
 
     def __init__(self) -> None:
-        self._open: Dict[Peer, Link] = {}
+        self._open: dict[Peer, Link] = {}
 
-    def ask(self, questions: Mapping[Peer, Sequence[Command]], seconds: float) -> Dict[Peer, Answer]:
+    def ask(self, questions: Mapping[Peer, Sequence[Command]], seconds: float) -> dict[Peer, Answer]:
         """Send each peer its commands at once, to all peers in parallel. The answer is one reply for each command, or a Silence.
 
         seconds: for each server. Each peer also gets the round trips that its connection needs.
@@ -232,7 +232,7 @@ class Links:
         that may be. The commands of one peer are executed in order, but others may come between them.
         """
         give_up = time.monotonic() + seconds
-        answers: Dict[Peer, Answer] = {}
+        answers: dict[Peer, Answer] = {}
         left = list(questions)
         for _ in range(TRIES):
             answers.update(self._exchange({peer: (self._take_link(peer), questions[peer]) for peer in left}, give_up))
@@ -264,9 +264,9 @@ class Links:
         while self._open:
             self._open.popitem()[1].close()
 
-    def _exchange(self, asked: Mapping[Peer, Tuple[Link, Sequence[Command]]], give_up: float) -> Dict[Peer, Answer]:
-        answers: Dict[Peer, Answer] = {}
-        waiting: Dict[int, Link] = {}
+    def _exchange(self, asked: Mapping[Peer, tuple[Link, Sequence[Command]]], give_up: float) -> dict[Peer, Answer]:
+        answers: dict[Peer, Answer] = {}
+        waiting: dict[int, Link] = {}
         for peer, (link, commands) in asked.items():
             link.begin(commands)
             if link.done:
@@ -297,7 +297,7 @@ def _was_closed(answer: Answer) -> bool:
     return isinstance(answer, Silence) and answer.closed
 
 
-def _wait_until_ready(waiting: Mapping[int, Link], give_up: float) -> List[int]:
+def _wait_until_ready(waiting: Mapping[int, Link], give_up: float) -> list[int]:
     watch = select.poll()
     for number, link in waiting.items():
         watch.register(number, select.POLLOUT if link.wants_to_write else select.POLLIN)

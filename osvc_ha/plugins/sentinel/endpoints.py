@@ -11,17 +11,14 @@ import socket
 import threading
 from functools import lru_cache
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, List, Optional, Tuple
+lazy import ssl
 
 from osvc_ha.machine.tls import client_context
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import Tls
 
-if TYPE_CHECKING:
-    import ssl
-
 RESOLVE_SECONDS = 2.0
-Address = Tuple[int, Tuple[object, ...]]
+Address = tuple[int, tuple[object, ...]]
 
 
 def load_context(tls: Tls) -> ssl.SSLContext:
@@ -33,7 +30,7 @@ def load_context(tls: Tls) -> ssl.SSLContext:
     return _make_context(tls, tuple(map(_read_change_time, tls)))
 
 
-def _read_change_time(file: str) -> Optional[int]:
+def _read_change_time(file: str) -> int | None:
     try:
         return os.stat(file).st_ctime_ns
     except OSError:
@@ -41,9 +38,7 @@ def _read_change_time(file: str) -> Optional[int]:
 
 
 @lru_cache(maxsize=8)
-def _make_context(tls: Tls, changed: Tuple[Optional[int], ...]) -> ssl.SSLContext:
-    import ssl
-
+def _make_context(tls: Tls, changed: tuple[int | None, ...]) -> ssl.SSLContext:
     authority, certificate, key = tls
     try:
         made = client_context(authority, certificate, key)
@@ -61,14 +56,12 @@ def wrap_in_tls(raw: socket.socket, tls: Tls, host: str) -> ssl.SSLSocket:
     return load_context(tls).wrap_socket(raw, do_handshake_on_connect=False, server_hostname=host)
 
 
-def find_pending_action(error: OSError, tls: Optional[Tls]) -> Optional[str]:
+def find_pending_action(error: OSError, tls: Tls | None) -> str | None:
     """Return what a socket that does not block waits to do, "read" or "write"; None when the connection has failed."""
     if isinstance(error, BlockingIOError):
         return "read"
     if tls is None:
         return None
-    import ssl
-
     if isinstance(error, ssl.SSLWantReadError):
         return "read"
     return "write" if isinstance(error, ssl.SSLWantWriteError) else None
@@ -80,7 +73,7 @@ def resolve(host: str, port: int) -> Address:
         return (socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET), (host, port)
     except ValueError:
         pass
-    found: List[Address] = []
+    found: list[Address] = []
     asking = threading.Thread(target=_look_up, args=(host, port, found), daemon=True)
     asking.start()
     asking.join(RESOLVE_SECONDS)
@@ -89,7 +82,7 @@ def resolve(host: str, port: int) -> Address:
     return found[0]
 
 
-def _look_up(host: str, port: int, found: List[Address]) -> None:
+def _look_up(host: str, port: int, found: list[Address]) -> None:
     try:
         for family, _, _, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
             found.append((family, address))

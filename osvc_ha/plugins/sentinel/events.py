@@ -7,7 +7,7 @@ import os
 import socket
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, List, Optional
+from typing import TYPE_CHECKING
 
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
@@ -37,13 +37,13 @@ class Subscription:
         self.confirmed = False
         self._sentinel = sentinel
         self._channels = tuple(channels)
-        self._socket: Optional[socket.socket] = None
-        self._tls: Optional[ssl.SSLSocket] = None
+        self._socket: socket.socket | None = None
+        self._tls: ssl.SSLSocket | None = None
         self._connected = False
         self._incoming = bytearray()
         self._retry_at = 0.0
         self._heard_at = 0.0
-        self._answer_by: Optional[float] = None
+        self._answer_by: float | None = None
 
     @property
     def is_open(self) -> bool:
@@ -71,7 +71,7 @@ class Subscription:
         elif now >= self._heard_at + PING_AFTER:
             self._send(("PING",))
 
-    def advance(self) -> List[str]:
+    def advance(self) -> list[str]:
         """Read from the socket, which is ready. One text for each event."""
         if self._socket is None:
             return []
@@ -145,8 +145,8 @@ class Subscription:
         if not whole:
             self._drop(RETRY)
 
-    def _parse_events(self) -> List[str]:
-        events: List[str] = []
+    def _parse_events(self) -> list[str]:
+        events: list[str] = []
         position = 0
         try:
             while True:
@@ -162,7 +162,7 @@ class Subscription:
             self._drop(RETRY)
         return events
 
-    def _read_event(self, reply: Reply) -> List[str]:
+    def _read_event(self, reply: Reply) -> list[str]:
         if not isinstance(reply, list) or len(reply) < 2:
             return []
         if reply[0] == "subscribe":

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.host import Host
@@ -19,7 +18,7 @@ from osvc_ha.plugins.sentinel.authority import Claim, View, Vote
 from osvc_ha.plugins.sentinel.connections import Answer, Command, Links, Peer
 from osvc_ha.plugins.sentinel.protocol import normalize_host
 
-Spots = Mapping[Tuple[str, str], str]
+Spots = Mapping[tuple[str, str], str]
 
 
 @dataclass(frozen=True)
@@ -28,16 +27,16 @@ class Group:
 
     id: str
     master: str
-    servers: Tuple[Tuple[str, Peer], ...]
-    sentinels: Tuple[Tuple[str, Peer], ...]
-    backends: Tuple[str, ...]
+    servers: tuple[tuple[str, Peer], ...]
+    sentinels: tuple[tuple[str, Peer], ...]
+    backends: tuple[str, ...]
 
 
-def list_questions(group: Group) -> Dict[Peer, Tuple[Command, ...]]:
+def list_questions(group: Group) -> dict[Peer, tuple[Command, ...]]:
     """Return what every Sentinel and every server is asked. The epoch is read before the name; authority.py says why."""
     master = ("SENTINEL", "MASTER", group.master)
     name = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", group.master)
-    asked: Dict[Peer, Tuple[Command, ...]] = {peer: (master, name) for _, peer in group.sentinels}
+    asked: dict[Peer, tuple[Command, ...]] = {peer: (master, name) for _, peer in group.sentinels}
     asked.update({peer: (("ROLE",),) for _, peer in group.servers})
     return asked
 
@@ -58,7 +57,7 @@ def group_of(found: RedisGroup, credentials: Path, host: Host) -> Group:
     return Group(found.id, found.master, servers, sentinels, found.backends)
 
 
-def read_login(name: str, credentials: Path, host: Host) -> Tuple[str, str]:
+def read_login(name: str, credentials: Path, host: Host) -> tuple[str, str]:
     """Return the user and password from a file of ``credentials``.
 
     No other file is read, or a label could send any file of this node away.
@@ -80,7 +79,7 @@ def view_of(group: Group, answers: Mapping[Peer, Answer]) -> View:
     return View(votes, tuple(_parse_claim(node, answers.get(peer), spots) for node, peer in group.servers))
 
 
-def _parse_vote(sentinel: str, answer: Optional[Answer], spots: Spots) -> Vote:
+def _parse_vote(sentinel: str, answer: Answer | None, spots: Spots) -> Vote:
     if not isinstance(answer, list) or len(answer) != 2 or not all(isinstance(reply, list) for reply in answer):
         return Vote(sentinel, answered=False)
     facts, name = answer
@@ -95,7 +94,7 @@ def _parse_vote(sentinel: str, answer: Optional[Answer], spots: Spots) -> Vote:
     return Vote(sentinel, spots.get(where, ":".join(where)), int(epoch), deposing=deposing, elected=elected)
 
 
-def _parse_claim(node: str, answer: Optional[Answer], spots: Spots) -> Claim:
+def _parse_claim(node: str, answer: Answer | None, spots: Spots) -> Claim:
     role = answer[0] if isinstance(answer, list) and answer else None
     if not isinstance(role, list) or not role:
         return Claim(node)

@@ -9,7 +9,6 @@ until it expires, and backends ``l4:<listener>:rw:<group>`` whose servers have t
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Dict, List, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -22,13 +21,13 @@ REVOKED = 2
 group_id = make_group_id
 
 
-def backends_of(host: Host, socket: str, group: str) -> Dict[str, Tuple[str, ...]]:
+def backends_of(host: Host, socket: str, group: str) -> dict[str, tuple[str, ...]]:
     """Map each backend to its servers, for the group's single-writer listeners. ObserveError when the socket does not answer."""
     text = host.exchange(socket, "show servers state\n", SOCKET_SECONDS)
     lines = text.splitlines()
     if not lines or lines[0].strip() != "1":
         raise ObserveError(f"{socket}: this is not HAProxy's runtime API, it answered {_shorten_answer(text)!r}")
-    found: Dict[str, List[str]] = {}
+    found: dict[str, list[str]] = {}
     for line in lines[1:]:
         words = line.split()
         if len(words) > 3 and words[1].startswith("l4:") and words[1].endswith(f":rw:{group}"):
@@ -50,7 +49,7 @@ def grant(
         raise ApplyError(f"{socket}: {refused}")
 
 
-def commands(group: str, node: str, others: Sequence[str], backends: Sequence[str]) -> Tuple[str, ...]:
+def commands(group: str, node: str, others: Sequence[str], backends: Sequence[str]) -> tuple[str, ...]:
     """Return the runtime commands of one grant, in order."""
     words = [f"set table lease key {group}:{other} data.gpt0 {REVOKED}" for other in others]
     words.append(f"set table lease key {group}:{node} data.gpt0 {GRANTED}")
@@ -64,7 +63,7 @@ def cut_old_workers(host: Host, master_socket: str, backend: str, server: str) -
     return cut_sessions(host, master_socket, {(backend, server)})
 
 
-def cut_sessions(host: Host, master_socket: str, servers: Collection[Tuple[str, str]]) -> int:
+def cut_sessions(host: Host, master_socket: str, servers: Collection[tuple[str, str]]) -> int:
     """End the sessions that old workers still have to these servers, each (backend, server). Return their number.
 
     An old worker checks no servers any more (haproxy: stop_proxy), so these sessions would stay with a former master until
@@ -81,13 +80,13 @@ def cut_sessions(host: Host, master_socket: str, servers: Collection[Tuple[str, 
     return cut
 
 
-def _parse_destination(session: str) -> Tuple[str, str]:
+def _parse_destination(session: str) -> tuple[str, str]:
     _, _, rest = session.partition(" be=")
     backend, _, rest = rest.partition(" srv=")
     return backend, rest.partition(" ")[0]
 
 
-def old_workers(text: str) -> Tuple[int, ...]:
+def old_workers(text: str) -> tuple[int, ...]:
     """Return the pids under ``# old workers`` in the master's ``show proc``."""
     _, _, rest = text.partition("# old workers\n")
     rows = (line.split() for line in rest.partition("\n#")[0].splitlines())

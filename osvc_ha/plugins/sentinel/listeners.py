@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import Listener, discover_here
@@ -13,7 +12,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address, is_address
 
 
-def find_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
+def find_addresses(cluster: Cluster) -> tuple[Mapping[str, str], Mapping[str, str]]:
     """Map node -> address, and for nodes without one: node -> what to do about it."""
     known: dict[str, str] = {}
     unknown: dict[str, str] = {}
@@ -27,12 +26,12 @@ def find_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, st
     return known, unknown
 
 
-def find_redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
+def find_redis_groups(cluster: Cluster) -> tuple[RedisGroup, ...]:
     """Return the Redis groups behind the listeners, for the fast path."""
     return collect_groups(discover_here(cluster).listeners, find_addresses(cluster)[0])
 
 
-def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
+def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> tuple[RedisGroup, ...]:
     """Return the Redis groups behind these listeners. addresses: of the nodes."""
     found: dict[str, RedisGroup] = {}
     for listener in listeners:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import host as one_spelling
@@ -36,7 +36,7 @@ def encode(command: Sequence[str]) -> bytes:
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
-def parse(buffer: bytearray, position: int, depth: int = 0) -> Tuple[Reply, int]:
+def parse(buffer: bytearray, position: int, depth: int = 0) -> tuple[Reply, int]:
     """Return one reply at ``position`` and where the next one starts. Incomplete, or ValueError when it is not RESP."""
     end = buffer.find(b"\r\n", position)
     if end < 0:
@@ -59,7 +59,7 @@ def parse(buffer: bytearray, position: int, depth: int = 0) -> Tuple[Reply, int]
     raise ValueError(f"unexpected {bytes(kind)!r}")
 
 
-def _parse_bulk(buffer: bytearray, position: int, size: int) -> Tuple[Reply, int]:
+def _parse_bulk(buffer: bytearray, position: int, size: int) -> tuple[Reply, int]:
     if size < 0:
         return None, position
     if size > LONGEST:
@@ -69,7 +69,7 @@ def _parse_bulk(buffer: bytearray, position: int, size: int) -> Tuple[Reply, int
     return buffer[position : position + size].decode("utf-8", "replace"), position + size + 2
 
 
-def _parse_array(buffer: bytearray, position: int, size: int, depth: int) -> Tuple[Reply, int]:
+def _parse_array(buffer: bytearray, position: int, size: int, depth: int) -> tuple[Reply, int]:
     if size < 0:
         return None, position
     items = []

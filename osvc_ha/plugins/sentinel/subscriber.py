@@ -11,9 +11,8 @@ import select
 import socket
 import threading
 import time
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Dict, Generic, List, Mapping, Optional, Tuple, TypeVar
 
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
@@ -46,7 +45,7 @@ class Heard:
     and what the others have to say meanwhile may come late (TCP sends it again after up to a second).
     """
 
-    speakers: Tuple[Peer, ...] = ()
+    speakers: tuple[Peer, ...] = ()
     poked: bool = False
     new: bool = False
     stalled: bool = False
@@ -62,12 +61,12 @@ class Attendant(Thread):
         self.ended = threading.Event()
         self.questions = list_questions(group)
         self._log = logging.getLogger(type(self).__module__)
-        self._said: Dict[str, str] = {}
+        self._said: dict[str, str] = {}
         self._ear, self._mouth = socket.socketpair()
         self._ear.setblocking(False)
         self._mouth.setblocking(False)
         self._muted_until = 0.0
-        self._left_out: Dict[Peer, Tuple[float, float]] = {}
+        self._left_out: dict[Peer, tuple[float, float]] = {}
         self._subscriptions = {sentinel: Subscription(node, sentinel, events) for node, sentinel in group.sentinels}
 
     def attend(self, heard: Heard) -> None:
@@ -168,10 +167,7 @@ class Attendant(Thread):
             self._log.warning("%s: %s: %s", self.group.id, what, words)
 
 
-AttendantT = TypeVar("AttendantT", bound=Attendant)
-
-
-class Attendants(Generic[AttendantT]):
+class Attendants[AttendantT: Attendant]:
     """One thread for each group. A thread is replaced when the addresses or logins of its group change."""
 
     def __init__(self, make: Callable[[Group], AttendantT]) -> None:
@@ -179,12 +175,12 @@ class Attendants(Generic[AttendantT]):
         # Always replaced and never changed, because ``look`` reads it from another thread.
         self._running: Mapping[str, AttendantT] = {}
 
-    def keep(self, wanted: Iterable[Tuple[str, Callable[[], Group]]]) -> None:
+    def keep(self, wanted: Iterable[tuple[str, Callable[[], Group]]]) -> None:
         """Have a thread for each of these groups, given by id, and for no other.
 
         When a group cannot be told, its thread goes on, and the first HaError is raised afterwards.
         """
-        failure: Optional[HaError] = None
+        failure: HaError | None = None
         ids = []
         for key, group in wanted:
             ids.append(key)
@@ -214,13 +210,13 @@ class Attendants(Generic[AttendantT]):
         for thread in self._running.values():
             thread.look()
 
-    def get(self, key: str) -> Optional[AttendantT]:
+    def get(self, key: str) -> AttendantT | None:
         """Return the thread of one group, if it runs."""
         return self._running.get(key)
 
     def stop(self) -> None:
         """End all of them."""
-        threads: List[AttendantT] = list(self._running.values())
+        threads: list[AttendantT] = list(self._running.values())
         self._running = {}
         for thread in threads:
             thread.stop()

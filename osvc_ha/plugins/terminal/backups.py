@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.backup_verdict import BACKUP
@@ -34,13 +34,13 @@ def describe_turn(node: str, path: str) -> str:
     return f"{node} takes the backups, so none was taken here; `osvc-ha backup {full_path(path)}` takes one from any node"
 
 
-def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECONDS) -> Tuple[str, Optional[str]]:
+def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECONDS) -> tuple[str, str | None]:
     """Return the node whose turn it is, and the name of the backup if that is this node."""
     config = asked.config
     host = asked.host
     node = ""
 
-    def work() -> Optional[str]:
+    def work() -> str | None:
         nonlocal node
         node = backup_of(asked.system.name).source(config, asked.cluster, host)
         if not node:
@@ -54,7 +54,7 @@ def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECO
     return node, name
 
 
-def record_task(asked: options.Asked, word: str, work: Callable[[], Optional[str]], seconds: int) -> Optional[str]:
+def record_task(asked: options.Asked, word: str, work: Callable[[], str | None], seconds: int) -> str | None:
     """Do a task, and note how it ends. work: returns the name of the backup, or None when there was nothing to do."""
     host = asked.host
     began = asked.host.now()

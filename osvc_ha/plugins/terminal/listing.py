@@ -5,9 +5,10 @@ from __future__ import annotations
 import shutil
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, List, Optional, Tuple
+from typing import Any
 
 import click
+lazy from rich.cells import cell_len
 
 from osvc_ha.cluster.listeners import Discovery, Problem
 from osvc_ha.machine.output import clean
@@ -31,7 +32,7 @@ class Table:
 
     def __init__(self, titles: Sequence[str]) -> None:
         self._titles = tuple(titles)
-        self._rows: List[Tuple[str, ...]] = []
+        self._rows: list[tuple[str, ...]] = []
 
     def add_row(self, *cells: str) -> None:
         """Add a row. Missing cells are empty."""
@@ -97,9 +98,9 @@ class Table:
 class Sheet:
     """The output of a page. width: None for the terminal's (or COLUMNS); unlimited in a pipe."""
 
-    def __init__(self, width: Optional[int] = None) -> None:
+    def __init__(self, width: int | None = None) -> None:
         self._width = width or shutil.get_terminal_size((UNLIMITED, 24)).columns
-        self._lines: List[str] = []
+        self._lines: list[str] = []
 
     def print(self, what: Any, soft_wrap: bool = True) -> None:
         """Add a table or a text. A text is never wrapped, so that a command in it can be copied."""
@@ -119,8 +120,8 @@ def _indent_lines(text: str, width: int) -> Iterator[str]:
         yield INDENT + line
 
 
-def _wrap_text(text: str, width: int) -> List[str]:
-    found: List[str] = []
+def _wrap_text(text: str, width: int) -> list[str]:
+    found: list[str] = []
     for line in text.split("\n"):
         if line.startswith(COMMAND) or _measure_text(line) <= width:
             found.append(line)
@@ -138,8 +139,6 @@ def _measure_cell(cell: str) -> int:
 def _measure_text(text: str) -> int:
     if text.isascii():
         return len(text)
-    from rich.cells import cell_len
-
     return cell_len(text)
 
 

@@ -8,9 +8,10 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Optional, Tuple, TypeVar
+from typing import Any
 
 import click
+lazy import yaml
 
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.types import Cluster
@@ -27,7 +28,7 @@ NO_YAML = "not valid YAML; indent with spaces, write `keyword: value`, and quote
 Settings = dict[str, Mapping[str, str]]
 
 
-def read_settings(path: Optional[Path], host: Host, usual: Path) -> Settings:
+def read_settings(path: Path | None, host: Host, usual: Path) -> Settings:
     """Read the named file, or the default one if it exists. ConfigError names the mistake but no value, which may be secret."""
     file = path or usual
     try:
@@ -52,8 +53,6 @@ def read_settings(path: Optional[Path], host: Host, usual: Path) -> Settings:
 
 
 def _load_yaml(file: Path, text: str) -> Any:
-    import yaml
-
     # Some keyboards produce a non-breaking space, which YAML treats as a letter.
     text = text.replace("\xa0", " ")
     try:
@@ -67,13 +66,12 @@ def _load_yaml(file: Path, text: str) -> Any:
         where = f"line {mark.line + 1}: " if mark else ""
         raise ConfigError(f"{file}: {where}{NO_YAML}") from None
     # A wrong value behind a tag such as !!int, and a list as a key, are no YAMLError.
-    except (yaml.YAMLError, RecursionError, ValueError, TypeError, LookupError, AttributeError):
+    except yaml.YAMLError, RecursionError, ValueError, TypeError, LookupError, AttributeError:
         raise ConfigError(f"{file}: not valid YAML; save it as plain text") from None
 
 
 def _make_loader() -> Any:
     """Return YAML's safe loader, except that numbers and dates stay text."""
-    import yaml
 
     class Plain(yaml.SafeLoader):
         yaml_implicit_resolvers = {
@@ -106,10 +104,9 @@ __all__ = [
 ]
 
 FIRST_WORD = re.compile(r"[\w.-]*")
-F = TypeVar("F", bound=Callable[..., Any])
 
 
-def source(function: F) -> F:
+def source[F: Callable[..., Any]](function: F) -> F:
     """Add --snapshot and --node: the source of the Cluster."""
     function = click.option("--node", default="", help="Use this node's view of the snapshot. Default: the node that took it.")(function)
     return click.option(
@@ -117,7 +114,7 @@ def source(function: F) -> F:
     )(function)
 
 
-def keywords(function: F) -> F:
+def keywords[F: Callable[..., Any]](function: F) -> F:
     """Add --settings and --set: a system's keywords."""
     function = sets(function)
     return click.option(
@@ -125,7 +122,7 @@ def keywords(function: F) -> F:
     )(function)
 
 
-def sets(function: F) -> F:
+def sets[F: Callable[..., Any]](function: F) -> F:
     """Add --set: single keywords."""
     return click.option(
         "--set",
@@ -136,13 +133,13 @@ def sets(function: F) -> F:
     )(function)
 
 
-def service(function: F) -> F:
+def service[F: Callable[..., Any]](function: F) -> F:
     """Add --service: the service whose resource has the keywords."""
     text = "Take the keywords from this service's resource. Default: the only service on this node with such a resource."
     return click.option("--service", "path", default="", metavar="PATH", help=text, shell_complete=complete_service)(function)
 
 
-def verb(function: F) -> F:
+def verb[F: Callable[..., Any]](function: F) -> F:
     """Add VERB or --verb: the action."""
     choice = click.Choice([verb.value for verb in Verb])
     function = click.argument("verb_said", metavar="[VERB]", type=choice, required=False)(function)
@@ -151,7 +148,7 @@ def verb(function: F) -> F:
     )
 
 
-def choose_verb(said: Optional[str], option: Optional[str]) -> Verb:
+def choose_verb(said: str | None, option: str | None) -> Verb:
     """Return the verb from the argument or the option."""
     if said and option and said != option:
         raise ConfigError(f"--verb {option}: conflicts with {said}; give only one verb")
@@ -173,7 +170,7 @@ class Asked:
 def one_system(function: Callable[[Asked], None]) -> click.Command:
     """Make a command for one SYSTEM, with all options of such a request. Its help is the function's docstring."""
 
-    def command(system_name: str, verb_said: Optional[str], word: Optional[str], **common: Any) -> None:
+    def command(system_name: str, verb_said: str | None, word: str | None, **common: Any) -> None:
         function(_gather_request(system_name, choose_verb(verb_said, word), **common))
 
     command.__doc__ = function.__doc__
@@ -198,9 +195,8 @@ def of_system(name: str) -> Callable[[Callable[..., None]], Callable[..., None]]
 
 
 def _gather_request(
-    name: str, asked: Verb, path: str, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str
+    name: str, asked: Verb, path: str, snapshot: Path | None, node: str, settings: Path | None, pairs: tuple[str, ...], form: str
 ) -> Asked:
-    # Not at the top: a resource's process does not need it.
     from osvc_ha.agents.feed import SettledFeed
 
     host = Host()
@@ -218,9 +214,7 @@ class Wanted:
     frozen: the cluster is a snapshot, so no agent is asked at all.
     """
 
-    def __init__(
-        self, names: Sequence[str], settings: Optional[Path], pairs: Sequence[str], service: str, host: Host, frozen: bool
-    ) -> None:
+    def __init__(self, names: Sequence[str], settings: Path | None, pairs: Sequence[str], service: str, host: Host, frozen: bool) -> None:
         self._systems = [load_system(name) for name in dict.fromkeys(names)]
         self._settings = read_keywords(settings, host) if self._systems else {}
         self._said = split_pairs([system.name for system in self._systems], pairs)
@@ -236,7 +230,7 @@ class Wanted:
                 if self._is_complete(system.name) or any(f"{name}={value}" in str(error) for name, value in own.items()):
                     raise
 
-    def of(self, cluster: Cluster, reader: Source) -> list[Tuple[System[Any, Any, Any], Any]]:
+    def of(self, cluster: Cluster, reader: Source) -> list[tuple[System[Any, Any, Any], Any]]:
         """Return each system with its Config. HaError when something is wrong."""
         return [(system, system.parse(self._gather_keywords(system, cluster, reader))) for system in self._systems]
 
@@ -254,7 +248,7 @@ class Wanted:
         from osvc_ha.plugins.terminal import service as services
 
         evaluated = services.evaluate_snapshot(cluster) if self._frozen else reader.evaluated
-        found: Tuple[Tuple[str, str], ...]
+        found: tuple[tuple[str, str], ...]
         if self._service:
             found = (services.find_named_resource(system.name, self._service, cluster),)
         else:
@@ -278,8 +272,8 @@ class Wanted:
 
 
 def load_systems(
-    names: Tuple[str, ...], settings: Optional[Path], pairs: Sequence[str], host: Host
-) -> list[Tuple[System[Any, Any, Any], Any]]:
+    names: tuple[str, ...], settings: Path | None, pairs: Sequence[str], host: Host
+) -> list[tuple[System[Any, Any, Any], Any]]:
     """Return each named system with its Config, from the settings file and --set."""
     systems = [load_system(name) for name in dict.fromkeys(names)]
     given = read_keywords(settings, host) if systems else {}
@@ -308,12 +302,12 @@ def split_pairs(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[st
 
 
 @functools.lru_cache(maxsize=1)
-def read_keywords(path: Optional[Path], host: Host) -> Settings:
+def read_keywords(path: Path | None, host: Host) -> Settings:
     """Return the keywords by system, from the named file or the default one. A command reads the file once, because it may be a pipe."""
     return read_settings(path, host, SETTINGS)
 
 
-def find_document(output: str) -> Optional[dict[str, Any]]:
+def find_document(output: str) -> dict[str, Any] | None:
     """Return what `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
     try:
         found: dict[str, Any] = json.loads(output[f"\n{output}".rindex("\n{") :])

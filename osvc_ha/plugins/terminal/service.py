@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Optional, Tuple
+from typing import Any
 
 import click
 
@@ -22,7 +22,7 @@ Evaluated = Callable[[str, str], Keywords]
 DEEPEST = 5
 
 
-def read_service_keywords(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:
+def read_service_keywords(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Host | None) -> Keywords:
     """Return the keywords in use. host: for reading the last valid keywords; None for a snapshot.
 
     HaError when the keywords are wrong or cannot be read. A mistake in newer keywords is printed on standard error.
@@ -39,7 +39,7 @@ def read_service_keywords(system: System[Any, Any, Any], path: str, rid: str, ev
     return in_force
 
 
-def find_named_resource(system: str, service: str, cluster: Cluster) -> Tuple[str, str]:
+def find_named_resource(system: str, service: str, cluster: Cluster) -> tuple[str, str]:
     """Return the system's resource in the service of --service. ConfigError lists the services that have one."""
     path = full_path(service)
     found = find_resources(system, cluster, path)
@@ -105,13 +105,13 @@ def is_disabled(section: Keywords) -> bool:
         return False
 
 
-def _fill_references(section: Keywords, key: str, owner: Object, local: str) -> Tuple[str, int]:
+def _fill_references(section: Keywords, key: str, owner: Object, local: str) -> tuple[str, int]:
     """Return a value with its references resolved, and the characters that they add. References that only an agent can resolve stay."""
     namespace, kind, name = owner.path.split("/")
     words = {"name": name, "svcname": name, "namespace": namespace, "kind": kind, "nodename": local, "path": owner.path}
     default = owner.config.get("DEFAULT", {})
 
-    def look_up(word: str) -> Optional[str]:
+    def look_up(word: str) -> str | None:
         where, dot, keyword = word.rpartition(".")
         places = (owner.config.get(where, {}),) if dot else (section, words, default)
         names = (f"{keyword}@{local}", keyword)
@@ -120,5 +120,5 @@ def _fill_references(section: Keywords, key: str, owner: Object, local: str) -> 
     return expanded(_choose_value(section, key, local) or "", look_up, DEEPEST)
 
 
-def _choose_value(values: Keywords, key: str, local: str) -> Optional[str]:
+def _choose_value(values: Keywords, key: str, local: str) -> str | None:
     return values.get(f"{key}@{local}", values.get(key))

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import redirect_stdout, suppress
-from typing import Any, List, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import click
 
@@ -21,7 +21,6 @@ from osvc_ha.planner.registry import SYSTEMS
 
 UNCONFIRMED = "nothing was changed; add --yes to do this"
 COUNT_SECONDS = 15.0
-F = TypeVar("F", bound=Callable[..., Any])
 
 dry_run = click.option("--dry-run", is_flag=True, help="Only show the change.")
 via = click.option("--via", default="", metavar="COMMAND", help="The command that runs osvc-ha on {node}, as root. Default: ssh.")
@@ -29,7 +28,7 @@ via = click.option("--via", default="", metavar="COMMAND", help="The command tha
 forwarded = click.option("--forwarded", type=int, hidden=True)
 
 
-def within(default: int, text: str, kind: click.IntRange) -> Callable[[F], F]:
+def within[F: Callable[..., Any]](default: int, text: str, kind: click.IntRange) -> Callable[[F], F]:
     """Add --within, the time limit. The function gets it as ``seconds``."""
     return click.option("--within", "seconds", type=kind, default=default, show_default=True, metavar="SECONDS", help=text)
 
@@ -46,7 +45,7 @@ def confirmed(function: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-def output(function: F) -> F:
+def output[F: Callable[..., Any]](function: F) -> F:
     """Add --format json: a stable format, documented in docs/cli.md."""
     return click.option("--format", "form", type=click.Choice(["text", "json"]), default="text", help="The output format.")(function)
 
@@ -104,12 +103,12 @@ def progress() -> Callable[[str], None]:
     return say
 
 
-def complete_system(ctx: click.Context, parameter: click.Parameter, typed: str) -> List[str]:
+def complete_system(ctx: click.Context, parameter: click.Parameter, typed: str) -> list[str]:
     """Offer the systems."""
     return [name for name in SYSTEMS if name.startswith(typed)]
 
 
-def complete_service(ctx: click.Context, parameter: click.Parameter, typed: str) -> List[str]:
+def complete_service(ctx: click.Context, parameter: click.Parameter, typed: str) -> list[str]:
     """Offer the services of the cluster; none when it cannot be read."""
     from osvc_ha.agents.sources.cluster import Source
     from osvc_ha.host import Host

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import Any, Dict, NoReturn, Optional
+from typing import Any, NoReturn
 
 import click
 
@@ -52,7 +52,7 @@ def of_service(part: str = "drill", stays: Callable[[Mapping[str, Any]], object]
         @shape.output
         @functools.wraps(function)
         def command(
-            service: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, forwarded: Optional[int], **own: Any
+            service: str, via: str, settings: Path | None, snapshot: Path | None, node: str, forwarded: int | None, **own: Any
         ) -> None:
             target = find_target(full_path(service), via, settings, snapshot, node, part)
             if not stays(own):
@@ -88,7 +88,7 @@ def forward_command(target: Target, node: str, **changed: Any) -> NoReturn:
     click.get_current_context().exit(_run_on(target, node, changed, None).returncode)
 
 
-def collect_command(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
+def collect_command(target: Target, node: str, **changed: Any) -> dict[str, Any]:
     """Run the current command on another node, with its file and its progress as streams. Return its JSON, or raise the error in it."""
     done = _run_on(target, node, {**changed, "form": "json"}, subprocess.PIPE)
     found = options.find_document(done.stdout)
@@ -100,7 +100,7 @@ def collect_command(target: Target, node: str, **changed: Any) -> Dict[str, Any]
     return found
 
 
-def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optional[int]) -> subprocess.CompletedProcess[str]:
+def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: int | None) -> subprocess.CompletedProcess[str]:
     """Run the current command on a node. The other node keeps the time limit, and ssh notices when that node dies."""
     ctx = click.get_current_context()
     values = {**ctx.params, **changed}
@@ -171,7 +171,7 @@ def open_target(where: Whereabouts) -> Target:
     return target
 
 
-def find_target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
+def find_target(path: str, via: str, settings: Path | None, snapshot: Path | None, node: str, part: str) -> Target:
     """Find a service, and its system among those with this part."""
     host = Host()
     known = find_systems(part)

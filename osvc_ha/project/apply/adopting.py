@@ -10,7 +10,7 @@ from concurrent.futures import Executor, Future
 from contextlib import suppress
 from ipaddress import ip_interface
 from pathlib import Path, PurePath
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.operations import images
@@ -71,7 +71,7 @@ class StoreAdoption:
             # A container may answer anything.
             raise ConfigError(f"{self._name} cannot be adopted: its answer cannot be read ({type(error).__name__}). {other}") from error
 
-    def rehearse(self) -> List[str]:
+    def rehearse(self) -> list[str]:
         """Check what the move needs, and return what it would do. Nothing is copied."""
         orders = self._orders
         size = self._survey.size
@@ -116,7 +116,7 @@ class StoreAdoption:
             orders.host.replace(Path(file), text, 0o600)
             spread_file(file, self.path, orders, "--ignore-times")
 
-    def _describe_data(self) -> Dict[str, str]:
+    def _describe_data(self) -> dict[str, str]:
         """Return where the data has to go, if it ever returns to Compose."""
         found = {DATA: os.path.normpath(self._survey.data), PARTS: " ".join(self._survey.parts)}
         with suppress(OSError):
@@ -183,7 +183,7 @@ def _list_networks(server: ContainerDetails) -> Iterator[str]:
         yield str(ip_interface(str(address)).network)
 
 
-def _locate_server(server: ContainerDetails, store: AdoptedStore) -> Tuple[str, int]:
+def _locate_server(server: ContainerDetails, store: AdoptedStore) -> tuple[str, int]:
     return server.address.ip if server.address else "", KINDS[store.kind].clients.port
 
 
@@ -219,7 +219,7 @@ def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
     of_each(copy, set(orders.read().object(path).scope) - {orders.local})
 
 
-def _close_ports(store: AdoptedStore) -> Dict[str, str]:
+def _close_ports(store: AdoptedStore) -> dict[str, str]:
     """Only the project's network has reached the old server, so it may have weak passwords, or none."""
     ports = (port for port in KINDS[store.kind].group.ports if not port.startswith("osvc."))
     return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
@@ -241,7 +241,7 @@ def _choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str
     return image
 
 
-def choose_values(path: str, store: AdoptedStore, deployment: Deployment) -> Dict[str, str]:
+def choose_values(path: str, store: AdoptedStore, deployment: Deployment) -> dict[str, str]:
     """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
     orders = deployment.orders
     image = _choose_image(path, store, deployment)
@@ -282,7 +282,7 @@ def update_store(path: str, store: AdoptedStore, image: str, orders: Orders) -> 
 def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
     """Set those values of a service's [env] that differ, and return whether any did."""
 
-    def find_different() -> Dict[str, str]:
+    def find_different() -> dict[str, str]:
         env = orders.read().object(path).env
         return {key: value for key, value in values.items() if env.get(key, "").split() != value.split()}
 
@@ -297,7 +297,7 @@ def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
     return True
 
 
-def _list_first_nodes(path: str, store: AdoptedStore, orders: Orders) -> List[str]:
+def _list_first_nodes(path: str, store: AdoptedStore, orders: Orders) -> list[str]:
     """Return the nodes without which an adopted store takes no write, the one with the data first."""
     others = [node for node in orders.read().object(path).scope if node != orders.local]
     return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
@@ -335,7 +335,7 @@ def stop_members(path: str, store: AdoptedStore, orders: Orders) -> None:
         orders.act(path, "stop_instance", node)
 
 
-def list_unfinished(deployment: Deployment) -> List[str]:
+def list_unfinished(deployment: Deployment) -> list[str]:
     """Return the adopted stores that do not run on all of their nodes."""
     cluster = deployment.orders.read()
     adopted = map(cluster.object, deployment.result.stores)

@@ -6,7 +6,6 @@ import os
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import List
 
 from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.admin.operations.obstacles import ROOM
@@ -44,7 +43,7 @@ def _supply_node(group: Group, orders: Orders, node: str) -> None:
 def find_lacking_room(result: Import, orders: Orders) -> Iterator[str]:
     """Yield a sentence for each node whose disk would not take the first copies."""
     groups = [group for group in result.groups if group.carried and not os.path.exists(locate_carried(group.path))]
-    sources: List[str] = [source for group in groups for source in group.carried if os.path.exists(source)]
+    sources: list[str] = [source for group in groups for source in group.carried if os.path.exists(source)]
     needed = ROOM * sum(int(orders.run(["du", "-sxB1", source], seconds=LONGEST).split()[0]) for source in sources)
     for node in orders.read().alive() if sources else ():
         if (free := orders.reach(node).ask(node_files.read_free_bytes, locate_carried(groups[0].path))) < needed:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from .mounted import read_small_file
 
@@ -26,9 +26,9 @@ class Callee(NamedTuple):
     containers: Collection[str]
 
 
-def find_cron_calls(callee: Callee, root: Path = Path("/")) -> List[str]:
+def find_cron_calls(callee: Callee, root: Path = Path("/")) -> list[str]:
     """Return the place of each call as FILE:LINE, also in the scripts that jobs name. The line itself may have a password."""
-    found: List[str] = []
+    found: list[str] = []
     for table in sorted(file for pattern in TABLES for file in root.glob(pattern)):
         lines = _read_commands(table)
         found += _find_calls(table, lines, callee, _is_script(table))
@@ -42,7 +42,7 @@ def _is_script(table: Path) -> bool:
     return table.parent.name in ("cron.hourly", "cron.daily", "cron.weekly", "cron.monthly", "cron.yearly")
 
 
-def _read_commands(file: Path) -> List[Tuple[int, str]]:
+def _read_commands(file: Path) -> list[tuple[int, str]]:
     """Return the numbered lines that are no comments. A program, or a file that cannot be read, has none."""
     with suppress(OSError):
         if read := read_small_file(os.path.realpath(file)):
@@ -65,7 +65,7 @@ def _names_project(line: str, callee: Callee) -> bool:
     return bool(re.search(rf"(?:-p|--project-name)[ =]{re.escape(callee.name)}(?![\w-])", line))
 
 
-def _find_calls(file: Path, lines: List[Tuple[int, str]], callee: Callee, is_script: bool, is_in_project: bool = False) -> Iterator[str]:
+def _find_calls(file: Path, lines: list[tuple[int, str]], callee: Callee, is_script: bool, is_in_project: bool = False) -> Iterator[str]:
     """A script may name the project or a container in one line, and call Docker in another. Each line of a table stands alone."""
     text = "\n".join(line for _, line in lines)
     for number, line in lines:

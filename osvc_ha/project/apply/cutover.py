@@ -12,7 +12,6 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from typing import Dict, List, Optional, Set
 
 from osvc_ha.admin.operations.asking import Answer, ask_all
 from osvc_ha.admin.operations.filling import Mark, mark_begun
@@ -70,17 +69,17 @@ class Cutover:
         self._ran = {path for path, service in deployment.earlier.items() if service.placed() and has_containers(service.config)}
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
         # The services that are frozen, and have no container yet.
-        self._held: Set[str] = set()
+        self._held: set[str] = set()
         # The new services that wait for no data and no port. They get their whole config at once, and the agents start them.
-        self._whole: Set[str] = set()
-        self._launched: Dict[str, str] = {}
-        self._adoptions: List[adopting.StoreAdoption] = []
-        self._adopted: Set[str] = set()
-        self._starts: List[Future[object]] = []
+        self._whole: set[str] = set()
+        self._launched: dict[str, str] = {}
+        self._adoptions: list[adopting.StoreAdoption] = []
+        self._adopted: set[str] = set()
+        self._starts: list[Future[object]] = []
         self._released = False
-        self._served: List[Answer] = []
+        self._served: list[Answer] = []
 
-    def run(self) -> List[str]:
+    def run(self) -> list[str]:
         """Return what is left for a person."""
         deployment = self._deployment
         orders = self._orders
@@ -106,7 +105,7 @@ class Cutover:
             filling.await_standbys()
         return [f"{path} is no longer in the project, and is stopped; `om {path} purge` removes it" for path in self._gone]
 
-    def _choose_swapped(self) -> List[Version]:
+    def _choose_swapped(self) -> list[Version]:
         """While data moves, each service that mounts an original has to stop."""
         deployment = self._deployment
         own = (version for version in self._versions if version.path in self._services and version.path in self._changed)
@@ -267,7 +266,7 @@ class Cutover:
         yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)
         yield from (mark for filling in self._deployment.fillings for mark in filling.marks.values())
 
-    def _start_proxy(self, held: Set[str]) -> None:
+    def _start_proxy(self, held: set[str]) -> None:
         """Traefik finds this node's containers by itself. Unless one starts elsewhere, the other resources would only slow their start."""
         if path := self._new_proxy:
             orders = self._orders
@@ -400,7 +399,7 @@ def _choose_node(cluster: Cluster, path: str) -> str:
     return next(iter(service.placed() or service.scope[: int(is_ordered)]), cluster.local)
 
 
-def _describe(container: Optional[ContainerDetails]) -> str:
+def _describe(container: ContainerDetails | None) -> str:
     return (container.health or container.status) if container and container.is_running else ENDED
 
 

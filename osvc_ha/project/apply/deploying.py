@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from typing import Dict, List, Optional
 
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.filling import Filling, Mark
@@ -50,18 +49,18 @@ class Deployment:
         if (self.folders or unbound or not self.earlier) and orders.local != result.choices.home:
             raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
 
-    def _old_containers(self) -> Dict[str, List[ContainerDetails]]:
-        found: Dict[str, List[ContainerDetails]] = {}
+    def _old_containers(self) -> dict[str, list[ContainerDetails]]:
+        found: dict[str, list[ContainerDetails]] = {}
         labels = f"com.docker.compose.project={self.result.project.name}", "com.docker.compose.oneoff=False"
         for container in self._docker.list_containers(*labels):
             found.setdefault(container.labels["com.docker.compose.service"], []).append(container)
         return found
 
-    def list_host_names(self) -> Dict[str, str]:
+    def list_host_names(self) -> dict[str, str]:
         """Map each service of Compose to the host name of its first container."""
         return {service: min(several, key=lambda old: old.name).host_name for service, several in self.old.items()}
 
-    def server_of(self, container: Container) -> Optional[ContainerDetails]:
+    def server_of(self, container: Container) -> ContainerDetails | None:
         """Return what the engine knows of a store's old container. An earlier import may have kept it."""
         ours = self._docker.find_container(f"{self.result.choices.namespace}.{container.name}")
         return ours or next(iter(self.old.get(container.name, ())), None)
@@ -89,22 +88,22 @@ class Deployment:
             if name not in known and not self._has_moved(group.path, f"folder.{name}"):
                 yield name, self.find_original(source)
 
-    def running(self, stores: bool) -> List[ContainerDetails]:
+    def running(self, stores: bool) -> list[ContainerDetails]:
         """Return the running containers of Compose that the import replaces: those of the stores, or the others."""
         groups = (container for service in self.result.services for container in service.group.containers)
         containers = (store.container for store in self.result.stores.values()) if stores else groups
         return [old for container in containers for old in self.old.get(container.name, ()) if old.is_running]
 
-    def running_proxy(self) -> List[ContainerDetails]:
+    def running_proxy(self) -> list[ContainerDetails]:
         """Return the running container of Compose that the service of Traefik replaces."""
         return [old for old in self.old.get(self.result.choices.proxy, ()) if old.is_running]
 
-    def running_earlier(self) -> List[ContainerDetails]:
+    def running_earlier(self) -> list[ContainerDetails]:
         """Return this node's containers of earlier imports."""
         found = self._docker.list_containers("com.opensvc.path") if self.earlier else []
         return [old for old in found if old.is_running and old.labels.get("com.opensvc.path") in self.earlier]
 
-    def list_replaced(self) -> List[ContainerDetails]:
+    def list_replaced(self) -> list[ContainerDetails]:
         """Return all containers of Compose that the import replaces, also the stopped ones."""
         names = [container.name for service in self.result.services for container in service.group.containers]
         names += (self.result.choices.proxy, *(store.container.name for store in self.result.stores.values()))
@@ -129,7 +128,7 @@ class Deployment:
         if self.result.proxy:
             self._supply(self.result.proxy.container, others)
 
-    def _supply(self, container: Container, nodes: List[str], is_for_store: bool = False) -> None:
+    def _supply(self, container: Container, nodes: list[str], is_for_store: bool = False) -> None:
         image = container.image
         orders = self.orders
         if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
@@ -141,7 +140,7 @@ class Deployment:
             raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
         images.copy_image(DOCKER, image, nodes, orders, is_for_store)
 
-    def read_versions(self) -> List[Version]:
+    def read_versions(self) -> list[Version]:
         """Return what runs of each service that is about to change. Call this before ``store_objects``."""
         objects = {service.group.path: service.objects for service in self.result.services}
         now = self._host.now()
@@ -155,7 +154,7 @@ class Deployment:
         objects = {path: values for service in self.result.services for path, values in service.objects.items()}
         self.orders.for_each(lambda orders, path: orders.store(path, objects[path]), objects, "storing files and secrets")
 
-    def find_changed_configs(self) -> Dict[str, Sections]:
+    def find_changed_configs(self) -> dict[str, Sections]:
         """Return the configs of the services with containers that are new or have changed."""
         objects = self.orders.read().objects
         proxy = self.result.proxy

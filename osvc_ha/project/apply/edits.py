@@ -9,7 +9,6 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import List, Tuple
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.imported import FOLDERS, ORIGINALS
@@ -22,7 +21,7 @@ from osvc_ha.project.translate.services import Import, Service
 CARRIED = "--deploy gives it to the service"
 
 
-def describe_edits(result: Import, since: float) -> List[str]:
+def describe_edits(result: Import, since: float) -> list[str]:
     """Return a sentence for each mounted file or folder that has changed after this time."""
     sources = {pair for service in result.services for pair in _list_sources(service, result)}
     files = (source.get("file") for kind in ("configs", "secrets") for source in result.project.document.get(kind, {}).values())
@@ -31,7 +30,7 @@ def describe_edits(result: Import, since: float) -> List[str]:
     return [f"{source} has changed since the last import; {effect}" for source, effect in sorted(sources) if _has_changed(source, since)]
 
 
-def _list_sources(service: Service, result: Import) -> Iterator[Tuple[str, str]]:
+def _list_sources(service: Service, result: Import) -> Iterator[tuple[str, str]]:
     """Yield each mount with the way in which an edit takes effect."""
     group = service.group
     project = result.project

@@ -7,7 +7,6 @@ import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import List
 
 from osvc_ha.admin.operations.asking import Answer, ask_all, list_questions
 from osvc_ha.admin.operations.file_copies import run_rsync
@@ -71,7 +70,7 @@ def _resolve_original(source: str, proxy: Proxy, deployment: Deployment) -> str:
     return real
 
 
-def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> List[Answer]:
+def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> list[Answer]:
     """Return the answers for the project's routes that this node serves now."""
     cluster = deployment.orders.read()
     configs = deployment.result.configs
@@ -87,7 +86,7 @@ def refuse_other_certificates(proxy: Proxy, before: Sequence[Answer], node: str,
     def is_own(certificate: bytes) -> bool:
         return bool(certificate) and DOMAIN.encode() not in certificate and MADE_UP not in certificate
 
-    def find_lacking() -> List[str]:
+    def find_lacking() -> list[str]:
         return [answer.question.what for answer in ask_all(wanted) if not is_own(answer.certificate)]
 
     if not deployment.orders.host.wait(lambda: not find_lacking(), LOAD_SECONDS, 0.5):

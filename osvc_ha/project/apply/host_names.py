@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import Dict, Optional
 
 import yaml
 
@@ -30,7 +29,7 @@ def add_host_names_file(project: str, record: Record, cluster: Cluster) -> Recor
     return record._replace(compose_files=[*others, path], files={**record.files, path: (text, 0o644, "0:0")})
 
 
-def _read_names_of_writers(project: str, record: Record, cluster: Cluster) -> Dict[str, str]:
+def _read_names_of_writers(project: str, record: Record, cluster: Cluster) -> dict[str, str]:
     """A place names only one of the containers that share it, so all containers of its service count."""
     writers = {place.container for place in record.places if place.is_written}
     found = {}
@@ -43,7 +42,7 @@ def _read_names_of_writers(project: str, record: Record, cluster: Cluster) -> Di
     return found
 
 
-def install_host_names_file(record: Record, host: Host) -> Optional[str]:
+def install_host_names_file(record: Record, host: Host) -> str | None:
     """Write that file, and name it in .env, because a plain `docker compose up` would make the containers anew. Return a line about it."""
     path = os.path.join(record.directory, FILE)
     if path not in record.files:

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List, Set
+from typing import Any
 
 import yaml
 
@@ -20,7 +20,7 @@ DEFAULT = re.compile(r"\$\{\w+(?::?-([^{}]*))?\}")
 ASSIGNMENT = re.compile(r"""(?m)^[ \t]*(?:export +)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|(.*?)(?: +#.*)?[ \t]*$)""")
 
 
-def parse_documents(text: str) -> List[Any]:
+def parse_documents(text: str) -> list[Any]:
     """Return the documents of a YAML text. ConfigError names the line of a mistake."""
     try:
         _refuse_deep_nesting(text)
@@ -43,10 +43,10 @@ def _refuse_deep_nesting(text: str) -> None:
             raise ConfigError(f"line {line}: is nested more than {DEEPEST} levels deep; check its brackets")
 
 
-def read_with_includes(files: Iterable[Path]) -> List[Any]:
+def read_with_includes(files: Iterable[Path]) -> list[Any]:
     """Return the documents of these files, and of those that they include or extend. A remote one is left out."""
     waiting = list(files)
-    found = dict[Path, List[Any]]()
+    found = dict[Path, list[Any]]()
     while waiting:
         if (file := waiting.pop().resolve()) not in found and file.is_file():
             with suppress(OSError, ValueError, AttributeError, ConfigError):
@@ -63,7 +63,7 @@ def _list_named_files(document: Mapping[str, Any]) -> Iterator[str]:
             yield service["extends"].get("file", "")
 
 
-def list_strings(node: Any, seen: Set[int]) -> Iterator[str]:
+def list_strings(node: Any, seen: set[int]) -> Iterator[str]:
     """Yield the values in parsed YAML. seen: the nodes that were read, because an anchor may be used many times."""
     if isinstance(node, str):
         yield node
@@ -73,12 +73,12 @@ def list_strings(node: Any, seen: Set[int]) -> Iterator[str]:
             yield from list_strings(member, seen)
 
 
-def list_values(texts: Iterable[str]) -> Set[str]:
+def list_values(texts: Iterable[str]) -> set[str]:
     """Return each text as Compose prints it, and the value of each NAME=VALUE."""
     return {form.replace("$$", "$") for text in texts for form in (text, text.partition("=")[2])}
 
 
-def list_literals(documents: List[Any]) -> Set[str]:
+def list_literals(documents: list[Any]) -> set[str]:
     """Return all that Compose can print without the value of a variable: also the defaults, and the words of a command."""
     texts = {"$$".join(DEFAULT.sub(r"\1", piece) for piece in text.split("$$")) for text in list_strings(documents, set())}
     for text in [text for text in texts if " " in text]:
@@ -88,7 +88,7 @@ def list_literals(documents: List[Any]) -> Set[str]:
     return list_values(texts) | {text.partition(":")[2] for text in texts}
 
 
-def read_env_file(directory: Path) -> Dict[str, str]:
+def read_env_file(directory: Path) -> dict[str, str]:
     """Return the variables of .env as they are written. A JSON file and an older Compose do not list them."""
     with suppress(OSError):
         text = (directory / ".env").read_text(encoding="utf-8-sig", errors="replace")

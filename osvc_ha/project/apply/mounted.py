@@ -6,7 +6,6 @@ import os
 from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.machine.untrusted import open_entry
 from osvc_ha.planner.errors import ConfigError
@@ -31,7 +30,7 @@ def resolve_source(source: str, writable: Collection[str], links: int = 0) -> st
     return path
 
 
-def read_small_file(path: str) -> Optional[File]:
+def read_small_file(path: str) -> File | None:
     """Return a text file that the agents can carry; None for any other entry. path: without links."""
     with suppress(UnicodeDecodeError, FileNotFoundError), open_entry(Path("/"), path) as file:
         facts = os.fstat(file)

@@ -6,7 +6,6 @@ import os
 import shutil
 from collections.abc import Iterator
 from functools import partial
-from typing import List
 
 from osvc_ha.admin.operations.undoing import Undoing
 from osvc_ha.agents.orders import Orders
@@ -38,7 +37,7 @@ def find_obstacles(network: Network, deployment: Deployment) -> Iterator[str]:
         yield from several
 
 
-def find_lacking_packages(orders: Orders, node: str) -> List[str]:
+def find_lacking_packages(orders: Orders, node: str) -> list[str]:
     """Return a sentence if a node lacks programs that every network needs."""
     lacking = orders.reach(node).ask(list_lacking_programs, list(PACKAGES))
     if not lacking:
@@ -46,7 +45,7 @@ def find_lacking_packages(orders: Orders, node: str) -> List[str]:
     return [f"{node} lacks {' and '.join(lacking)}; run `apt-get install {' '.join(PACKAGES[name] for name in lacking)}` there"]
 
 
-def _examine_node(network: Network, orders: Orders, node: str) -> List[str]:
+def _examine_node(network: Network, orders: Orders, node: str) -> list[str]:
     found = find_lacking_packages(orders, node)
     peer = orders.reach(node)
     ports = [outer for member in network.table.members.values() for outer, _ in member.udp]
@@ -57,14 +56,14 @@ def _examine_node(network: Network, orders: Orders, node: str) -> List[str]:
 
 
 @answerable
-def list_lacking_programs(host: Host, names: List[str]) -> List[str]:
+def list_lacking_programs(host: Host, names: list[str]) -> list[str]:
     """Return those of these programs that this node does not have."""
     folders = f"{host.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     return [name for name in names if not shutil.which(name, path=folders)]
 
 
 @answerable
-def list_taken_udp_ports(host: Host, ports: List[int], is_home: bool) -> List[int]:
+def list_taken_udp_ports(host: Host, ports: list[int], is_home: bool) -> list[int]:
     """Return those of these ports that a program has on this node. On the project's home, a container of Compose gives its port up."""
     done = host.run(["ss", "-Hlunp"])
     if done.code:
@@ -79,7 +78,7 @@ def list_taken_udp_ports(host: Host, ports: List[int], is_home: bool) -> List[in
 
 
 @answerable
-def try_tunnels(host: Host, path: str) -> List[str]:
+def try_tunnels(host: Host, path: str) -> list[str]:
     """Return the nodes that do not answer this one through the tunnels of a network service."""
     return find_unreached_nodes(path, Source(None, "", host).read())
 
@@ -107,7 +106,7 @@ def start_network(network: Network, orders: Orders) -> None:
         orders.stop_and_configure(network.path, {**network.config, "env": env})
     orders.start(network.path)
 
-    def find_unreached() -> List[str]:
+    def find_unreached() -> list[str]:
         answers = of_each(lambda node: orders.reach(node).ask(try_tunnels, network.path), orders.read().alive())
         return [f"{node} to {peer}" for node, unreached in answers.items() for peer in unreached]
 

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, List, Optional
 
 from osvc_ha.admin.operations.file_copies import run_rsync
 from osvc_ha.agents.orders import Orders
@@ -47,9 +46,9 @@ def _is_written_data(fields: Mapping[str, str], path: str) -> bool:
     return is_within(source, locate_carried(path)) or Mount(fields.get("type", ""), source, "", True).is_data
 
 
-def list_node_folders(project: str, record: Record, cluster: Cluster) -> List[Place]:
+def list_node_folders(project: str, record: Record, cluster: Cluster) -> list[Place]:
     """Return one place for each of those folders and each node. The record of the deploy has none, because nodes join later."""
-    found: Dict[tuple[str, str], Place] = {}
+    found: dict[tuple[str, str], Place] = {}
     for place in list_written(project, cluster):
         if is_within(record.directory, place.source):
             continue
@@ -76,20 +75,20 @@ def add_node_folders(project: str, record: Record, orders: Orders) -> Record:
 
 
 @answerable
-def _locate_source(host: Host, source: str) -> Optional[str]:
+def _locate_source(host: Host, source: str) -> str | None:
     """Return the path of a folder or a volume; None if this node has none."""
     if source.startswith("/"):
         return source if os.path.exists(source) else None
     return Docker(host).list_volumes().get(source)
 
 
-def match_nodes(saved: Sequence[str], nodes: Sequence[str]) -> Dict[str, Optional[str]]:
+def match_nodes(saved: Sequence[str], nodes: Sequence[str]) -> dict[str, str | None]:
     """Map each node of a backup to the one that gets its folders: itself, else one that has none in the backup. None if none is left."""
     spare = iter(sorted(set(nodes) - set(saved)))
     return {node: node if node in nodes else next(spare, None) for node in sorted(set(saved))}
 
 
-def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Orders) -> List[str]:
+def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Orders) -> list[str]:
     """Give each node its folders after the import, which gives all nodes the same. Return what a user has to know."""
     cluster = orders.read()
     nodes = match_nodes([place.node for place in staged], cluster.alive())
@@ -108,7 +107,7 @@ def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Ord
     return lines
 
 
-def _send_folder(project: str, folder: Path, source: str, node: str, orders: Orders) -> List[str]:
+def _send_folder(project: str, folder: Path, source: str, node: str, orders: Orders) -> list[str]:
     """Put a folder at a path or into a volume of a node, and return the new names of what was there."""
     sent = STAGING / f"{project}.node-folder"
     peer = orders.reach(node, LONGEST)
@@ -119,7 +118,7 @@ def _send_folder(project: str, folder: Path, source: str, node: str, orders: Ord
 
 
 @answerable
-def place_folder(host: Host, staged: Path, source: str) -> List[str]:
+def place_folder(host: Host, staged: Path, source: str) -> list[str]:
     """Move a restored folder to a path or into a volume of this node, and return the new names of what was there."""
     placing = Placing(Orders(LONGEST, lambda line: None, host))
     placing.place_folder(staged, source)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import difflib
 import math
 from pathlib import Path
-from typing import Dict, List
 
 import yaml
 
@@ -55,7 +54,7 @@ def read_time(folder: Path) -> float:
     return (folder / WRITTEN).stat().st_mtime if (folder / WRITTEN).exists() else math.inf
 
 
-def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> List[str]:
+def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> list[str]:
     """Write the folder, and return the difference from an earlier import. ConfigError over a file that a person has changed."""
     sums = _read_sums(folder, host)
     new = result.files()
@@ -84,7 +83,7 @@ def has_changed(result: Import, folder: Path, host: Host) -> bool:
     return bool(sums) and any(name != REPORT for name, _ in sums.items() ^ new.items())
 
 
-def _read_sums(folder: Path, host: Host) -> Dict[str, str]:
+def _read_sums(folder: Path, host: Host) -> dict[str, str]:
     ours = [line.split(" ", 1) for line in (host.read(folder / WRITTEN) or "").splitlines() if " " in line and "../" not in line]
     return {name: total for total, name in ours if not name.startswith("/")}
 

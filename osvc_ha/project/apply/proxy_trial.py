@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import List
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.traefik_versions import OLD_API, describe_refusal, name_remedy, speaks_old_api
@@ -14,7 +13,7 @@ from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError
 
 
-def find_refusing_engines(image: str, orders: Orders) -> List[str]:
+def find_refusing_engines(image: str, orders: Orders) -> list[str]:
     """Return an obstacle for each node whose Docker is too new for this image of Traefik."""
 
     def refuses_old_api(node: str) -> bool:
@@ -39,5 +38,5 @@ def _read_oldest_api(host: Host) -> str:
     return Docker(host).read_oldest_api()
 
 
-def _parse_api(version: str) -> List[int]:
+def _parse_api(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", version)]

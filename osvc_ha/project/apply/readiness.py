@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException
-from typing import List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.client import Engine
@@ -38,10 +38,10 @@ class Expectation(NamedTuple):
     listens: bool
     may_end: bool
     patience: float
-    probe: Tuple[int, str] = (0, "")
+    probe: tuple[int, str] = (0, "")
 
 
-def _list_sockets(pid: int, host: Host) -> Iterator[Tuple[str, str, str]]:
+def _list_sockets(pid: int, host: Host) -> Iterator[tuple[str, str, str]]:
     """Yield the address, the port and the state of each TCP socket in a process's network."""
     for name in ("tcp", "tcp6"):
         for row in map(str.split, text_of(pid, f"net/{name}", host).splitlines()[1:]):
@@ -49,14 +49,14 @@ def _list_sockets(pid: int, host: Host) -> Iterator[Tuple[str, str, str]]:
             yield address, port, row[3]
 
 
-def list_ports(container: Optional[ContainerDetails], host: Host) -> List[str]:
+def list_ports(container: ContainerDetails | None, host: Host) -> list[str]:
     """Return the ports on which a container listens. In the node's network they are not its own."""
     if container is None or container.pid is None or container.network_mode == "host":
         return []
     return [port for address, port, state in _list_sockets(container.pid, host) if state == LISTEN and address != RESOLVER]
 
 
-def has_clients(container: Optional[ContainerDetails], host: Host) -> bool:
+def has_clients(container: ContainerDetails | None, host: Host) -> bool:
     """Does a container still have a connection that it has accepted?"""
     if container is None or container.pid is None:
         return False
@@ -64,9 +64,7 @@ def has_clients(container: Optional[ContainerDetails], host: Host) -> bool:
     return any(state == ESTABLISHED and port in ports for _, port, state in _list_sockets(container.pid, host))
 
 
-def await_ready(
-    engine: Engine, name: str, expected: Expectation, seconds: float, seen: Callable[[Optional[ContainerDetails]], None]
-) -> None:
+def await_ready(engine: Engine, name: str, expected: Expectation, seconds: float, seen: Callable[[ContainerDetails | None], None]) -> None:
     """Raise ApplyError, with the container's last lines, unless it becomes healthy. seen: gets each description of it."""
     host = engine.host
     began = host.monotonic()
@@ -91,7 +89,7 @@ def _quote_last_lines(engine: Engine, name: str) -> str:
     return f" (its last lines: {' / '.join(clean_line(line)[:200] for line in lines)})" if lines else ""
 
 
-def _find_lack(container: Optional[ContainerDetails], expected: Expectation, age: float, host: Host) -> Tuple[str, bool]:
+def _find_lack(container: ContainerDetails | None, expected: Expectation, age: float, host: Host) -> tuple[str, bool]:
     """Return what a container lacks, and whether no wait would change that."""
     may_end = expected.may_end and not expected.listens
     if container is None:

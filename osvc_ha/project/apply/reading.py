@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import importlib
 import json
 import os
 import re
-import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from itertools import islice
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
+lazy import tomllib
 
 import yaml
 
@@ -37,7 +36,7 @@ NOT_RESOLVED = "is not what `docker compose config --format json` prints; use th
 UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
 
 
-def usual_files() -> List[str]:
+def usual_files() -> list[str]:
     """Return the files that Compose would take in this directory."""
     variables = {**literals.read_env_file(Path()), **os.environ}
     if named := variables.get("COMPOSE_FILE"):
@@ -84,7 +83,7 @@ def run_compose(files: Sequence[Path], profiles: Sequence[str], words: Sequence[
     return done.out
 
 
-def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, host: Host) -> List[str]:
+def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, host: Host) -> list[str]:
     """Return Compose with the options that name a project. folder: for the files that have to be converted."""
     texts = ((file, _text(file, host), folder / f"{number}.{file.name}") for number, file in enumerate(files))
     named = [_current(file, text, _parsed(file, text), to) for file, text, to in texts]
@@ -92,7 +91,7 @@ def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, 
     return [*_program(host), f"--project-directory={files[0].absolute().parent.resolve()}", *options]
 
 
-def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host) -> Dict[str, str]:
+def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host) -> dict[str, str]:
     """Map each service, active or not, to its first profile."""
     services = [pair for document in documents for pair in (document.get("services") or {}).items() if isinstance(pair[1], dict)]
     if any("include" in document for document in documents) or any(fields.keys() & {"profiles", "extends", "<<"} for _, fields in services):
@@ -103,7 +102,7 @@ def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host
     return {name: named.get(name, "PROFILE") for name, _ in services}
 
 
-def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: Host) -> Dict[str, str]:
+def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: Host) -> dict[str, str]:
     """Return the variables that become files. Compose's list cannot tell where a value of several lines ends."""
     sources = (source for kind in ("configs", "secrets") for source in document.get(kind, {}).values())
     if not (names := [source["environment"] for source in sources if "environment" in source]):
@@ -114,7 +113,7 @@ def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: H
     return {name: value for name, value in found.items() if value is not None}
 
 
-def _program(host: Host) -> List[str]:
+def _program(host: Host) -> list[str]:
     if found := find_compose(host):
         return found
     raise ConfigError("Docker Compose 2 is not installed; install it, or name a .json file from `docker compose config --format json`")
@@ -126,7 +125,7 @@ def _text(file: Path, host: Host) -> str:
     return host.read(file) or ""
 
 
-def _parsed(file: Path, text: str) -> Dict[str, Any]:
+def _parsed(file: Path, text: str) -> dict[str, Any]:
     try:
         found = literals.parse_documents(text)
     except ConfigError as error:
@@ -184,12 +183,12 @@ def _project(text: str, origin: str, directory: Path) -> Project:
     )
 
 
-def _find_database(source: str) -> Optional[Database]:
+def _find_database(source: str) -> Database | None:
     """Search a folder, or a volume in its usual place. This step needs no engine; the trial asks it for the real place."""
     return find_database(source if source.startswith("/") else f"{os.path.realpath(VOLUMES)}/{source}/_data")
 
 
-def _read_settings(document: Mapping[str, Any]) -> Iterator[Tuple[str, str]]:
+def _read_settings(document: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the files that a Traefik may take its settings from."""
     for service in (service for service in document["services"].values() if "traefik" in service.get("image", "")):
         sources = (mount["source"] for mount in service.get("volumes", ()) if mount["type"] == "bind")
@@ -202,8 +201,6 @@ def _read_settings(document: Mapping[str, Any]) -> Iterator[Tuple[str, str]]:
 
 def _parse_settings(name: str, text: str) -> Any:
     """The errors of both parsers quote the text, which may have a secret."""
-    if name.endswith(".toml") and sys.version_info < (3, 11):
-        raise ValueError("TOML needs Python 3.11")
     with suppress(yaml.YAMLError, RecursionError, ValueError):
-        return importlib.import_module("tomllib").loads(text) if name.endswith(".toml") else yaml.safe_load(text)
+        return tomllib.loads(text) if name.endswith(".toml") else yaml.safe_load(text)
     raise ValueError("its syntax is wrong")

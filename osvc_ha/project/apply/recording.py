@@ -6,7 +6,6 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, List, Tuple
 
 from osvc_ha.admin.operations.images import find_pulled_digest
 from osvc_ha.agents.sources.images import find_image
@@ -42,7 +41,7 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
     project = result.project
     choices = result.choices
     compose_files = [os.path.normpath(folder / file) for file in choices.files]
-    services: List[Tuple[Container, str]] = [(container, group.path) for group in result.groups for container in group.containers]
+    services: list[tuple[Container, str]] = [(container, group.path) for group in result.groups for container in group.containers]
     services += [(result.proxy.container, result.proxy.path)] if result.proxy else []
     services += ((store.container, path) for path, store in result.stores.items())
     places = sorted({place.source or place.title: place for place in reversed(list(_list_places(deployment)))}.values())
@@ -62,10 +61,10 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
     )
 
 
-def _list_images(services: List[Tuple[Container, str]], deployment: Deployment) -> List[Image]:
+def _list_images(services: list[tuple[Container, str]], deployment: Deployment) -> list[Image]:
     """A store's data needs the image that the store runs, whatever its tag means by now."""
     objects = deployment.orders.read().objects
-    used: Dict[Tuple[str, str], str] = {}
+    used: dict[tuple[str, str], str] = {}
     for container, path in services:
         reference = objects[path].env["image"] if path in deployment.result.stores else container.image
         used[container.image, reference] = path
@@ -85,7 +84,7 @@ def _describe_image(name: str, reference: str, service: str, deployment: Deploym
     return Image(name, image_id, digest or "", service)
 
 
-def _read_named_files(first: List[str], directory: str) -> Mapping[str, File]:
+def _read_named_files(first: list[str], directory: str) -> Mapping[str, File]:
     """Return these files, their .env, and each small text file in the directory that a YAML file among them names."""
     waiting = list(first)
     found = dict[str, File]()

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.operations.filling import MARKS
 from osvc_ha.admin.operations.folders import way_of
@@ -88,29 +88,29 @@ def list_data(service: Object) -> Iterator[str]:
         yield settings
 
 
-def measure_data(paths: Sequence[str], orders: Orders) -> List[Left]:
+def measure_data(paths: Sequence[str], orders: Orders) -> list[Left]:
     """Return those of these paths that each node has. Of a folder by snapshots, the file with its file system counts."""
     mounted = [f"{path}/{SNAPSHOT_DISK}" for path in paths]
 
-    def measure(node: str) -> List[Left]:
+    def measure(node: str) -> list[Left]:
         sizes = orders.reach(node, LONGEST).ask(node_files.measure_trees, paths, mounted)
         return [Left(node, path, size) for path, size in sizes.items()]
 
     return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
 
 
-def _locate_note(name: str) -> Tuple[str, str]:
+def _locate_note(name: str) -> tuple[str, str]:
     """Return the namespace and the name of the sec object with the traces. name: a project, or a service's path."""
     return read_namespace(name), "-".join((OF_REMOVALS, *name.split("/")[2:]))
 
 
-def find_unfinished(name: str, host: Host) -> Dict[str, Traces]:
+def find_unfinished(name: str, host: Host) -> dict[str, Traces]:
     """Return the services of a removal that was interrupted. The agents may have forgotten them. name: a project, or a service's path."""
     documents = read_document(*_locate_note(name), KEY, host) or {}
     return TRACES_FORMAT.convert_named(documents, name_key(*_locate_note(name), KEY))
 
 
-def list_traces(name: str, paths: Sequence[str], orders: Orders) -> Dict[str, Traces]:
+def list_traces(name: str, paths: Sequence[str], orders: Orders) -> dict[str, Traces]:
     """Return what these services would leave, and what those of an interrupted removal have left."""
     cluster = orders.read()
     gone = {path: traces for path, traces in find_unfinished(name, orders.host).items() if path not in cluster.objects}
@@ -190,7 +190,7 @@ def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
 
 
 @answerable
-def list_haproxy_ports(host: Host) -> Set[int]:
+def list_haproxy_ports(host: Host) -> set[int]:
     """Return the ports on which HAProxy listens here."""
     rows = (row.split() for row in host.run(["ss", "-Hltnp"]).out.splitlines() if '"haproxy"' in row)
     return {int(row[3].rpartition(":")[2]) for row in rows}

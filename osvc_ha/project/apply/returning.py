@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path, PurePath
-from typing import List
 
 from osvc_ha.agents.orders import Orders
 from osvc_ha.machine.engine.sdk import Docker
@@ -32,7 +31,7 @@ class Placing:
         self._orders = orders
         self._host = orders.host
         self._suffix = f".before-{name_point(orders.host.now())}"
-        self.kept: List[str] = []
+        self.kept: list[str] = []
 
     def place_folder(self, staged: Path, source: str) -> None:
         """Move a folder or a file to a path, or into a volume."""

@@ -11,7 +11,6 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from ipaddress import IPv4Network
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.agents.orders import Orders
@@ -135,7 +134,7 @@ class Swap:
     def _open_engine(self, container: Container) -> Engine:
         return open_engine_for_command(container.engine, self._host, self._orders.seconds)
 
-    def _inspect(self, container: Container) -> Optional[ContainerDetails]:
+    def _inspect(self, container: Container) -> ContainerDetails | None:
         return self._open_engine(container).find_container(container.name)
 
     def _evaluate(self, container: Container) -> Mapping[str, str]:
@@ -164,7 +163,7 @@ class Swap:
         described = self._inspect(container)
         self._host.wait(lambda: not has_clients(described, self._host), DRAIN_SECONDS, 0.1)
 
-    def _choose_address(self, container: Container, old: ContainerDetails) -> Tuple[str, List[str]]:
+    def _choose_address(self, container: Container, old: ContainerDetails) -> tuple[str, list[str]]:
         """Return the twin's address, and its options for that."""
         if not (network := find_network(self._service)):
             # The engine gives addresses from the beginning.
@@ -181,7 +180,7 @@ class Swap:
         return spare, [f"--ip={spare}", f"--mac-address={table.find_mac(member)}"]
 
     @contextmanager
-    def _running_twin(self, container: Container, twin: Container, own: List[str], published: List[Tuple[int, int]]) -> Iterator[None]:
+    def _running_twin(self, container: Container, twin: Container, own: list[str], published: list[tuple[int, int]]) -> Iterator[None]:
         keys = self._evaluate(container)
         hosts = locate_hosts(self._service.path, container.name)
         options, command = spell_twin(keys, {hosts: hosts + TWIN})
@@ -210,7 +209,7 @@ class Swap:
                 if (now := self._inspect(container)) and now.is_running:
                     raise
 
-    def _read_secrets(self, entries: str) -> Dict[str, str]:
+    def _read_secrets(self, entries: str) -> dict[str, str]:
         found = {}
         for name, _, source in (entry.partition("=") for entry in entries.split()):
             owner, _, key = source.partition("/")
@@ -236,7 +235,7 @@ def _spell_diversion(address: str, to: str) -> str:
     return f"meta mark != {PROBE} ip daddr {address} ip saddr != {to} dnat to {to}"
 
 
-def _read_address(container: Optional[ContainerDetails]) -> Address:
+def _read_address(container: ContainerDetails | None) -> Address:
     if container is None or container.address is None:
         raise ApplyError("the container has ended during the update; repeat this command")
     return container.address

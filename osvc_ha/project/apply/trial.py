@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Dict, List, Set, Tuple
 
 from osvc_ha.admin.operations.filling import describe_leaving_links
 from osvc_ha.admin.operations.obstacles import find_obstacles
@@ -26,7 +25,7 @@ from .proxy_trial import find_refusing_engines
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 
 
-def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
+def rehearse(deployment: Deployment) -> tuple[list[str], list[str]]:
     """Return what a move would do, and its obstacles."""
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
     lines = list[str]()
@@ -85,9 +84,9 @@ def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
         wanted = {port: path for port, path in wanted.items() if port not in _list_ports(earlier.config)}
     of_proxy = dict.fromkeys((*proxy.ports.values(), API_PORT), proxy.path) if proxy else {}
 
-    def find_taken(node: str) -> List[str]:
+    def find_taken(node: str) -> list[str]:
         runs = proxy and proxy.path in cluster.objects and node in cluster.objects[proxy.path].placed()
-        ports: Dict[int, str] = {**wanted, **({} if runs else of_proxy)}
+        ports: dict[int, str] = {**wanted, **({} if runs else of_proxy)}
         asked = sorted(ports.keys() - (_list_released(deployment) if node == home else set()))
         holders = orders.reach(node).ask(find_holders, asked) if asked else {}
         return [f"{node}: {ports[port]} needs a port, and {said}" for port, said in holders.items() if said]
@@ -96,16 +95,16 @@ def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
 
 
 @answerable
-def find_holders(host: Host, ports: List[int]) -> Dict[int, str]:
+def find_holders(host: Host, ports: list[int]) -> dict[int, str]:
     """Say who listens on each of these ports of this node; "" for a free one."""
     return {port: who_listens(port, host) for port in ports}
 
 
-def _list_ports(config: Sections) -> Set[int]:
+def _list_ports(config: Sections) -> set[int]:
     return {int(value) for key, value in config.get("env", {}).items() if LISTENER_PORT.match(key)}
 
 
-def _list_released(deployment: Deployment) -> Set[int]:
+def _list_released(deployment: Deployment) -> set[int]:
     """Return the ports of this node that are free once the replaced containers have stopped."""
     proxy = deployment.result.proxy
     found = set[int]()

@@ -7,7 +7,6 @@ import json
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
-from typing import List, Tuple
 
 from osvc_ha.admin.operations.folders import way_of
 from osvc_ha.agents.orders import Orders
@@ -40,7 +39,7 @@ def sum_config(config: Sections) -> str:
 def can_swap(service: Object, config: Sections) -> bool:
     """Does a running service keep its nodes, its resources and the names of its containers? Then only the containers have to stop."""
 
-    def describe_shape(one: Object) -> Tuple[object, ...]:
+    def describe_shape(one: Object) -> tuple[object, ...]:
         names = {rid: name_container(one, rid) if rid.startswith(RESOURCE_PREFIX) else "" for rid in one.config}
         return names, way_of(one.config), one.env.get("nodes"), one.config["DEFAULT"].get("topology"), find_network(one)
 
@@ -181,10 +180,10 @@ def put_back(version: Version, orders: Orders) -> None:
             orders.quietly().act(path, "thaw_instance", node)
 
 
-def sort_by_dependencies(versions: Sequence[Version]) -> List[Version]:
+def sort_by_dependencies(versions: Sequence[Version]) -> list[Version]:
     """Put each version after those that its start waits for. A container may not become healthy beside their other version."""
     waiting = {version.path: version for version in versions}
-    found: List[Version] = []
+    found: list[Version] = []
 
     def add_version(path: str) -> None:
         if version := waiting.pop(path, None):

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Dict, List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.image_copies import Wanted, supply_image
@@ -50,8 +50,8 @@ VERSION_FORMAT = Format(Version, 1)
 def read_version(service: Object, keys: Mapping[str, Collection[str]], now: float, orders: Orders) -> Version:
     """Return what runs. keys: object -> the keys that are about to change. A tag may mean another image by now, so containers tell."""
     objects = {path: {key: value for key in names if (value := Sec(path, orders.host).read_plain(key))} for path, names in keys.items()}
-    ids: Dict[str, str] = {}
-    containers: Dict[str, List[str]] = {}
+    ids: dict[str, str] = {}
+    containers: dict[str, list[str]] = {}
     for node in list_nodes(service, orders.read()):
         for container in list_containers(service):
             if found := find_container_on(node, container.engine, container.name, orders):
@@ -84,7 +84,7 @@ def keep_versions(versions: Sequence[Version], orders: Orders, undoing: Undoing)
         _store_versions({version.path: version for version in versions}, orders)
 
 
-def _store_versions(versions: Mapping[str, Optional[Version]], orders: Orders) -> None:
+def _store_versions(versions: Mapping[str, Version | None], orders: Orders) -> None:
     """Their images get a name, because `docker image prune` removes those without one."""
     values = {_name_key(path): version and VERSION_FORMAT.describe(version) for path, version in versions.items()}
     store_values(read_namespace(next(iter(versions))), OF_DEPLOYS, values, orders)
@@ -117,7 +117,7 @@ def _keep_images(engine: str, names: Mapping[str, str], orders: Orders) -> None:
     of_each(keep, stores)
 
 
-def find_earlier(path: str, host: Host) -> Optional[Version]:
+def find_earlier(path: str, host: Host) -> Version | None:
     """Return the version before a service's last update; None if it has had none."""
     return find_stored(VERSION_FORMAT, read_namespace(path), OF_DEPLOYS, _name_key(path), host)
 
@@ -146,7 +146,7 @@ def restore_inputs(version: Version, orders: Orders) -> None:
 def _name_image(wanted: Wanted, orders: Orders, node: str) -> None:
     try:
         supply_image(wanted, images.open_images(wanted.source.engine, orders, node), orders.say)
-    except (ApplyError, Unreached):
+    except ApplyError, Unreached:
         # A node that was lost meanwhile must not keep the others from returning.
         if node in orders.read().alive():
             raise

@@ -13,7 +13,7 @@ import shutil
 import stat
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Dict, Protocol
+from typing import Protocol
 
 from osvc_ha.admin.operations.file_copies import RSYNC
 from osvc_ha.cluster.conventions import SNAPSHOT_DISK
@@ -30,7 +30,7 @@ FILE = "file"
 ON_SNAPSHOTS = re.compile(rf"(/var/lib/osvc_ha/folders/[^/]+/{SNAPSHOT_DISK})/live/(.+)")
 # A write within one tick of the kernel's clock leaves a file's times as they are.
 TICK = 0.02
-Listing = Dict[bytes, bytes]
+Listing = dict[bytes, bytes]
 
 
 class FolderSaver(Saver, Protocol):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_EXCEPTION, Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple, Optional, Protocol, Union
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
@@ -72,14 +72,14 @@ class IntoFolder(msgspec.Struct, tag=True):
     root: str
 
 
-Destination = Union[IntoRepository, IntoFolder]
+Destination = IntoRepository | IntoFolder
 
 
 class Saved(NamedTuple):
     """Holds what a node has saved. parts: name -> its facts and bytes."""
 
-    parts: Dict[str, Dict[str, Any]]
-    notes: List[str]
+    parts: dict[str, dict[str, Any]]
+    notes: list[str]
 
 
 @answerable
@@ -87,7 +87,7 @@ def save_parts(host: Host, project: str, places: Sequence[Place], images: Sequen
     """Save folders, stores and images, as a dialogue: send a note after each step, and wait for the word to go on."""
     interruptible = InterruptibleHost()
     orders = Orders(LONGEST, lambda line: None, interruptible)
-    words = queue.SimpleQueue[Optional[str]]()
+    words = queue.SimpleQueue[str | None]()
 
     def listen() -> None:
         """The caller's end also ends a copy that runs."""
@@ -213,7 +213,7 @@ class Work:
         with self._changed:
             self._changed.notify_all()
 
-    def _take_steps(self, saves: Mapping[_Part, Future[Facts]], places: Sequence[Place], meet: Callable[[str], None]) -> List[str]:
+    def _take_steps(self, saves: Mapping[_Part, Future[Facts]], places: Sequence[Place], meet: Callable[[str], None]) -> list[str]:
         def do_step(step: str) -> None:
             def is_done() -> bool:
                 for save in (save for save in saves.values() if save.done()):

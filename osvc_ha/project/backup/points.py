@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timezone
-from typing import List, NamedTuple
+from datetime import UTC, datetime
+from typing import NamedTuple
 
 from osvc_ha.project.records import Place
 
@@ -45,7 +45,7 @@ class Point(NamedTuple):
 
 def name_point(now: float) -> str:
     """Return the name of a point that begins now."""
-    return f"{datetime.fromtimestamp(now, timezone.utc):{TIME}}Z"
+    return f"{datetime.fromtimestamp(now, UTC):{TIME}}Z"
 
 
 def name_place(place: Place) -> str:
@@ -59,7 +59,7 @@ def name_image(identity: str) -> str:
     return f"{IMAGE}.{identity.removeprefix('sha256:')[:16]}"
 
 
-def list_points(snapshots: Sequence[Snapshot]) -> List[Point]:
+def list_points(snapshots: Sequence[Snapshot]) -> list[Point]:
     """Return the points, the newest last."""
     manifests = (one for one in snapshots if one.host == MANIFEST and one.tags.keys() >= {POINT, NUMBER, BYTES})
     return sorted(
@@ -68,7 +68,7 @@ def list_points(snapshots: Sequence[Snapshot]) -> List[Point]:
     )
 
 
-def list_layers(name: str, point: Point, snapshots: Sequence[Snapshot]) -> List[Snapshot]:
+def list_layers(name: str, point: Point, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     """Return the snapshots of one folder or store, the lowest first."""
     own = {one.host: one for one in snapshots if point.name in one.tags.get(POINT, ()) and one.host.rpartition(".")[0] == name}
     return [own[host] for host in sorted(own, key=lambda host: int(host.rpartition(".")[2]))]
@@ -86,19 +86,19 @@ def list_own(points: Sequence[Point], snapshots: Sequence[Snapshot]) -> Iterator
             yield snapshot
 
 
-def choose_kept(points: Sequence[Point], keep: int) -> List[Point]:
+def choose_kept(points: Sequence[Point], keep: int) -> list[Point]:
     """Return the last points, and the newest whole one of as many days and of as many weeks. Damage is often noticed late.
 
     Only days and weeks with a whole point count, so neither a pause of the backups nor a jump of the clock empties a repository.
     """
     kept = list(points[-keep:])
     for period in (DAY, WEEK):
-        newest = {f"{datetime.fromtimestamp(point.time, timezone.utc):{period}}": point for point in points if point.is_whole}
+        newest = {f"{datetime.fromtimestamp(point.time, UTC):{period}}": point for point in points if point.is_whole}
         kept += sorted(newest.values())[-keep:]
     return kept
 
 
-def list_outdated(snapshots: Sequence[Snapshot], keep: int) -> List[Snapshot]:
+def list_outdated(snapshots: Sequence[Snapshot], keep: int) -> list[Snapshot]:
     """Return our snapshots that no kept point needs. Those of failed backups are among them."""
     needed = {one.id for one in list_own(choose_kept(list_points(snapshots), keep), snapshots)}
     return [one for one in snapshots if POINT in one.tags and one.id not in needed]

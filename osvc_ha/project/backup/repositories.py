@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Optional, Tuple, TypeVar, Union
+from typing import NamedTuple
 
 from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.orders import Orders
@@ -28,7 +28,6 @@ from .settings import Settings
 
 LAST_NUMBER = "last-number"
 SHORT_PAUSE = 1.0
-T = TypeVar("T")
 
 
 class Opened(NamedTuple):
@@ -39,7 +38,7 @@ class Opened(NamedTuple):
     snapshots: Sequence[Snapshot]
 
     @property
-    def points(self) -> List[points.Point]:
+    def points(self) -> list[points.Point]:
         """Its restore points, the newest last."""
         return points.list_points(self.snapshots)
 
@@ -54,11 +53,11 @@ class Taken(NamedTuple):
     failures: Sequence[str]
 
 
-def open_repositories(repositories: Sequence[Repository], orders: Orders) -> Tuple[List[Opened], List[HaError]]:
+def open_repositories(repositories: Sequence[Repository], orders: Orders) -> tuple[list[Opened], list[HaError]]:
     """Return those that answer, and the errors of the others. One that does not exist yet has no snapshots."""
     alive = orders.read().alive()
 
-    def open_repository(number: int) -> Union[Opened, HaError]:
+    def open_repository(number: int) -> Opened | HaError:
         repository = repositories[number]
         restic = Restic(repository, orders.local, orders.host)
         if repository.url.startswith(ON_NODE) and repository.url.removeprefix(ON_NODE) not in alive:
@@ -88,7 +87,7 @@ def begin_repository(opened: Opened) -> None:
         opened.restic.run("init", seconds=OPEN_SECONDS)
 
 
-def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], orders: Orders) -> T:
+def _despite_dead_locks[T](work: Callable[[], T], repositories: Sequence[Opened], orders: Orders) -> T:
     """Do some work, and again without dead locks if it meets a lock.
 
     Each call of restic spends half a second on its key, so the locks are read only when one is in the way.
@@ -166,7 +165,7 @@ def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
     return number
 
 
-def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], List[str]]:
+def _find_holders(record: Record, orders: Orders) -> tuple[dict[Place, str], list[str]]:
     """Return the node that has each place, and why others have none. What stays on a lost node must not keep the rest from being saved."""
     holders = {}
     lacking = []
@@ -180,7 +179,7 @@ def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], Lis
     return holders, lacking
 
 
-def _refuse_moves(holders: Dict[Place, str], record: Record, orders: Orders) -> None:
+def _refuse_moves(holders: dict[Place, str], record: Record, orders: Orders) -> None:
     """Raise ApplyError if a service has moved. A node that has lost a service has older files than its stores."""
     for place, node in holders.items():
         if not place.is_written or place.system:
@@ -190,7 +189,7 @@ def _refuse_moves(holders: Dict[Place, str], record: Record, orders: Orders) -> 
             raise ApplyError(f"{place.service} has moved from {node} to {now} during the backup; repeat this command")
 
 
-def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator[Tuple[str, str]]:
+def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator[tuple[str, str]]:
     # This node comes first, because one of another release does not answer.
     nodes = sorted(orders.read().alive(), key=lambda node: (node != orders.local, node != record.home))
     for identity in dict.fromkeys(ids):
@@ -198,7 +197,7 @@ def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator
             yield identity, node
 
 
-def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Orders) -> Tuple[List[str], List[str]]:
+def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Orders) -> tuple[list[str], list[str]]:
     """Give the other repositories the newest point, and remove the old ones. Return those that have it, and what has failed."""
     first = first._replace(snapshots=first.restic.list_snapshots())
     newest = list(points.list_own(first.points[-1:], first.snapshots))
@@ -211,7 +210,7 @@ def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Or
         except HaError as error:
             failures.append(str(error))
 
-    def remove_outdated(number: int) -> Optional[str]:
+    def remove_outdated(number: int) -> str | None:
         opened = having[number]
         snapshots = opened.snapshots if opened is first else [*opened.snapshots, *newest]
         try:
@@ -243,7 +242,7 @@ def try_repository(host: Host, repository: Repository, local: str) -> None:
     Restic(repository, local, host).list_snapshots()
 
 
-def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Opened, points.Point]:
+def choose_point(opened: Sequence[Opened], name: str, project: str) -> tuple[Opened, points.Point]:
     """Return a point by its name, or the newest. ConfigError without it."""
     found = [(one, point) for one in opened for point in one.points if name in ("", point.name)]
     if not found:
@@ -254,7 +253,7 @@ def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Ope
     return max(found, key=lambda pair: pair[1].number)
 
 
-def find_newest_whole(opened: Sequence[Opened]) -> Optional[points.Point]:
+def find_newest_whole(opened: Sequence[Opened]) -> points.Point | None:
     """Return the newest point that lacks nothing."""
     return max((point for one in opened for point in one.points if point.is_whole), default=None)
 

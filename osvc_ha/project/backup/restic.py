@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.confinement import SOURCE, confine_folder
@@ -129,7 +129,7 @@ class Restic:
             raise self._make_error(done)
         return done.out
 
-    def list_snapshots(self) -> List[Snapshot]:
+    def list_snapshots(self) -> list[Snapshot]:
         """Return the snapshots, the oldest first. Missing where no repository is, ConfigError for another password."""
         done = self._attempt(("snapshots", "--json", "--no-lock"), OPEN_SECONDS)
         if _is_missing(done):
@@ -139,7 +139,7 @@ class Restic:
             raise kind(self._explain_failure(done))
         return [_parse_snapshot(entry) for entry in json.loads(done.out) or ()]
 
-    def list_locks(self) -> List[Tuple[str, int]]:
+    def list_locks(self) -> list[tuple[str, int]]:
         """Return the machine and the process of each lock."""
         ids = self.run("list", "locks", "--no-lock", "--quiet", seconds=OPEN_SECONDS).split()
         shown = (self._attempt(("cat", "lock", identity, "--no-lock", "--quiet"), OPEN_SECONDS) for identity in ids)
@@ -173,7 +173,7 @@ class Restic:
             raise self._make_error(done)
 
 
-def _find_remedy(done: Completed) -> Optional[str]:
+def _find_remedy(done: Completed) -> str | None:
     return next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), None)
 
 
@@ -190,7 +190,7 @@ def _unwrap_error(line: str) -> str:
 
 
 def _parse_snapshot(entry: Mapping[str, Any]) -> Snapshot:
-    tags: dict[str, List[str]] = {}
+    tags: dict[str, list[str]] = {}
     for name, _, value in (tag.partition("=") for tag in entry.get("tags") or ()):
         tags.setdefault(name, []).append(value)
     return Snapshot(entry["id"], entry.get("hostname", ""), tags)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Mapping
-from typing import Dict, List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents.orders import Orders
@@ -44,7 +44,7 @@ class Settings(NamedTuple):
     nodes: tuple[str, ...] = ()
     schedule: str = ""
 
-    def list_repositories(self, project: str) -> List[Repository]:
+    def list_repositories(self, project: str) -> list[Repository]:
         """Return the repositories. The first that answers takes a backup, and the others get a copy."""
         variables = {**self.variables, "RESTIC_PASSWORD": self.password}
         urls = [self.repository] if self.repository else [ON_NODE + node for node in self.nodes]
@@ -54,7 +54,7 @@ class Settings(NamedTuple):
 SETTINGS_FORMAT = Format(Settings, 1)
 
 
-def find_settings(project: str, host: Host) -> Optional[Settings]:
+def find_settings(project: str, host: Host) -> Settings | None:
     """Return the settings; None before the first backup."""
     return find_stored(SETTINGS_FORMAT, project, OF_BACKUPS, KEY, host)
 
@@ -72,7 +72,7 @@ def choose_nodes(settings: Settings, home: str, cluster: Cluster) -> Settings:
     return settings._replace(nodes=tuple(nodes)[:COPIES])
 
 
-def read_variables(text: str) -> Dict[str, str]:
+def read_variables(text: str) -> dict[str, str]:
     """Return the logins in the file of --credentials. No message has a line of it."""
     found = {}
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Dict, List
 
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.cluster.backup_verdict import BACKUP, TASK_FORMAT, VERIFICATION, Task, Verdict, read_max_age
@@ -38,7 +37,7 @@ def judge_backups(project: str, cluster: Cluster, host: Host) -> Verdict:
     return Verdict(project, next(tasks), next(tasks), oldest, since or now, now)
 
 
-def list_backup_warnings(cluster: Cluster, host: Host) -> Dict[str, List[str]]:
+def list_backup_warnings(cluster: Cluster, host: Host) -> dict[str, list[str]]:
     """Map each project whose backups have failed, hang or are missed to the sentences that say so."""
     found = {project: list(judge_backups(project, cluster, host).warnings()) for project in list_projects(cluster)}
     return {project: lines for project, lines in found.items() if lines}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Dict, List, NamedTuple, Set
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.planner.errors import ConfigError
@@ -54,16 +54,16 @@ class Container:
     name: str
     fields: Mapping[str, Any]
     image: str
-    variables: Dict[str, str]
-    labels: Dict[str, str]
-    mounts: List[Mount]
-    files: Dict[str, File]
-    aliases: List[str]
-    calls: Set[str] = field(default_factory=set)
+    variables: dict[str, str]
+    labels: dict[str, str]
+    mounts: list[Mount]
+    files: dict[str, File]
+    aliases: list[str]
+    calls: set[str] = field(default_factory=set)
     is_client: bool = False
-    needs: Set[str] = field(default_factory=set)
+    needs: set[str] = field(default_factory=set)
     everywhere: bool = False
-    apart: Set[str] = field(default_factory=set)
+    apart: set[str] = field(default_factory=set)
 
     @property
     def product(self) -> str:
@@ -71,18 +71,18 @@ class Container:
         return re.split("[:@]", self.image.rpartition("/")[2])[0]
 
     @property
-    def words(self) -> List[str]:
+    def words(self) -> list[str]:
         """Its entrypoint and its command."""
         return [*(self.fields.get("entrypoint") or ()), *(self.fields.get("command") or ())]
 
     @property
-    def joins(self) -> Set[str]:
+    def joins(self) -> set[str]:
         """The services whose namespaces or mounts it shares."""
         modes = (str(self.fields.get(key)).partition("service:")[2] for key in ("network_mode", "pid", "ipc"))
         return {*modes, *(entry.partition(":")[0] for entry in self.fields.get("volumes_from", ()))} - {"", "container"}
 
     @property
-    def conditions(self) -> Dict[str, str]:
+    def conditions(self) -> dict[str, str]:
         """Each service of its `depends_on` -> what it waits for."""
         return {name: need["condition"] for name, need in self.fields.get("depends_on", {}).items()}
 
@@ -117,14 +117,14 @@ class Container:
         return other is not self and bool(self.joins or set(self.fields.get("networks", ())) & set(other.fields.get("networks", ())))
 
 
-def describe_containers(project: Project, services: Mapping[str, Any]) -> Dict[str, Container]:
+def describe_containers(project: Project, services: Mapping[str, Any]) -> dict[str, Container]:
     """Describe these services of a project."""
     found = {name: _describe_container(name, fields, project) for name, fields in sorted(services.items())}
     for name, _, alias in (link.partition(":") for fields in services.values() for link in fields.get("links", ())):
         if name in found and alias not in ("", *found[name].aliases):
             found[name].aliases.append(alias)
     words = {name: set(WORD.findall("\n".join(_list_texts(container)).lower())) for name, container in found.items()}
-    named = dict[str, List[Container]]()
+    named = dict[str, list[Container]]()
     used = set[str]().union(*words.values())
     for container in found.values():
         # Compose's own name for a container is a name on the network too.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import Dict
 
 from .containers import Container
 from .project import Kept
@@ -13,7 +12,7 @@ ACTION = re.compile(r'\{\{-?\s*(normalize\s+)?\(?(?:\.(Name|ContainerName)|index
 ROUTER = re.compile(r"(?i)traefik\.http\.routers\.([^.]+)\.(.+)")
 
 
-def list_default_rules(container: Container, template: str, project: str) -> Dict[str, str]:
+def list_default_rules(container: Container, template: str, project: str) -> dict[str, str]:
     """Return a label for each router that lacks a rule, with the names that the container has under Compose. Raises Kept."""
     options = [match.groups() for label in container.labels if (match := ROUTER.fullmatch(label))]
     protocols = {label.lower().split(".")[1] for label in container.labels if label.startswith("traefik.")}

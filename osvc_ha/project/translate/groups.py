@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
 from pathlib import PurePath
-from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO, WAY, data_of
@@ -36,16 +35,16 @@ class Group:
 
     name: str
     path: str
-    containers: List[Container]
-    stores: List[AdoptedStore]
-    folders: Dict[str, str] = field(default_factory=dict)
-    way: Optional[str] = None
-    chosen: Optional[str] = None
-    pinned: Optional[str] = None
-    carried: Dict[str, str] = field(default_factory=dict)
-    needs: List[Group] = field(default_factory=list, repr=False, compare=False)
+    containers: list[Container]
+    stores: list[AdoptedStore]
+    folders: dict[str, str] = field(default_factory=dict)
+    way: str | None = None
+    chosen: str | None = None
+    pinned: str | None = None
+    carried: dict[str, str] = field(default_factory=dict)
+    needs: list[Group] = field(default_factory=list, repr=False, compare=False)
     rank: int = 0
-    ties: Dict[str, str] = field(default_factory=dict)
+    ties: dict[str, str] = field(default_factory=dict)
 
     @property
     def everywhere(self) -> bool:
@@ -57,14 +56,14 @@ class Group:
         """It runs on one node at a time, and may change that."""
         return not (self.pinned or self.everywhere)
 
-    def list_needed(self) -> List[Group]:
+    def list_needed(self) -> list[Group]:
         """Return the other groups that it needs, also through others."""
         found = [self]
         for group in found:
             found += (other for other in group.needs if not any(other is one for one in found))
         return found[1:]
 
-    def find_folder(self, source: str) -> Optional[str]:
+    def find_folder(self, source: str) -> str | None:
         """Return the one of its folders that has a mount's source; None if none has."""
         return next((outer for outer in list_enclosing(source) if outer in self.folders), None)
 
@@ -76,8 +75,8 @@ class Group:
 
 
 def form_groups(
-    containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry], holders: Sequence[Sequence[str]] = ()
-) -> Tuple[List[Group], List[AdoptedStore]]:
+    containers: Mapping[str, Container], project: Project, choices: Choices, report: list[Entry], holders: Sequence[Sequence[str]] = ()
+) -> tuple[list[Group], list[AdoptedStore]]:
     """Return the groups, those of earlier imports first, and the stores. ConfigError for a wrong option.
 
     holders: the name and the containers of each earlier service with a replicated folder.
@@ -100,7 +99,7 @@ def form_groups(
     writers = {name for several in users.values() for name in several}
     ties += ([name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders)
 
-    def rate_name(name: str) -> Tuple[object, ...]:
+    def rate_name(name: str) -> tuple[object, ...]:
         """Rate a container's name for its service, the best lowest. A service keeps its name, or gets the one that its users know."""
         is_held = any(names[name] == service for service, *_ in holders)
         is_first = any(tie[:1] == [name] for tie in together)
@@ -127,7 +126,7 @@ def form_groups(
     return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name)), list(replaced.values())
 
 
-def _rank_containers(containers: Mapping[str, Container]) -> Dict[str, int]:
+def _rank_containers(containers: Mapping[str, Container]) -> dict[str, int]:
     """Map each container to its place in the order of their start."""
     before = {name: sorted({*containers[name].conditions, *containers[name].joins} & containers.keys()) for name in sorted(containers)}
     try:
@@ -144,7 +143,7 @@ def _refuse_mixed(group: Group, choices: Choices) -> None:
         raise ConfigError(f"--everywhere {everywhere[0]}: it forms one service with {others[0]}; {remedy}")
 
 
-def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
+def choose_containers(project: Project, choices: Choices, report: list[Entry]) -> dict[str, Container]:
     """Return the services of Compose that are imported. ConfigError for a wrong option."""
     services = dict(project.document["services"])
     ways = [way.rpartition("=") for way in choices.replicate]
@@ -166,10 +165,10 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
 
 
 def _adopt_stores(
-    containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: List[Entry]
-) -> Dict[str, AdoptedStore]:
+    containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: list[Entry]
+) -> dict[str, AdoptedStore]:
     kinds = _find_stores(containers, project, choices)
-    callers: Dict[str, List[Container]] = {name: [] for name in containers}
+    callers: dict[str, list[Container]] = {name: [] for name in containers}
     for container in containers.values():
         for name in container.calls - {container.name}:
             callers[name].append(container)
@@ -203,7 +202,7 @@ def _adopt_stores(
     return found
 
 
-def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Dict[str, StoreKind]:
+def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> dict[str, StoreKind]:
     """Return the kind of each store, and mark the clients that only have a server's image."""
     kinds = {}
     for name, container in containers.items():
@@ -214,26 +213,26 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
     return kinds
 
 
-def list_enclosing(source: str) -> Tuple[str, ...]:
+def list_enclosing(source: str) -> tuple[str, ...]:
     """Return a source and the folders above it, the outermost first."""
     parts = source.split("/")
     return tuple(filter(None, ("/".join(parts[: end + 1]) for end in range(len(parts)))))
 
 
-def _map_folder_users(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
+def _map_folder_users(containers: Mapping[str, Container]) -> dict[str, list[str]]:
     """Map each written folder to the containers that mount it. A mount inside of another one belongs to the outer one."""
     mounts = [(name, mount) for name, one in containers.items() for mount in one.mounts if mount.is_data and mount.source not in one.apart]
     sources = {mount.source for _, mount in mounts}
     roots = {source: next(outer for outer in list_enclosing(source) if outer in sources) for source in sources}
-    users: Dict[str, List[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
+    users: dict[str, list[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
     for name, mount in mounts:
         users.get(roots[mount.source], []).append(name)
     return users
 
 
-def find_connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
+def find_connected(ties: Iterable[Sequence[str]]) -> Iterable[set[str]]:
     """Return the sets of names that ties join, also through other names."""
-    sets: Dict[str, Set[str]] = {}
+    sets: dict[str, set[str]] = {}
     for tie in ties:
         largest = max((sets.setdefault(name, {name}) for name in tie), key=len)
         for name in tie:

@@ -6,7 +6,6 @@ These names come from the running project. So they are in no file for git, and a
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Dict, Optional, Set
 
 from osvc_ha.cluster.host_names import ID_LENGTH, KEYWORD, read_host_names
 from osvc_ha.cluster.types import Object
@@ -15,9 +14,9 @@ from .project import digest, make_allowed_name
 from .services import Import
 
 
-def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[str, str]) -> Dict[str, Dict[str, str]]:
+def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[str, str]) -> dict[str, dict[str, str]]:
     """Return the host names for ``add_host_names``. earlier: the deployed services. old: those under Compose, by service."""
-    deployed: Set[Optional[str]] = set()
+    deployed: set[str | None] = set()
     found = {}
     for service in earlier:
         deployed.update(keys.get("name") for keys in service.config.values())

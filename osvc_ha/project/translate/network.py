@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Network, ip_network
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.imported import DIGEST, PROJECT
@@ -59,7 +59,7 @@ def locate_network(choices: Choices) -> str:
     return f"{choices.namespace}/svc/{NETWORK}"
 
 
-def list_tables(cluster: Cluster) -> Dict[str, Table]:
+def list_tables(cluster: Cluster) -> dict[str, Table]:
     """Return the table of each network service that can be read."""
     found = {}
     for path, service in cluster.objects.items():
@@ -92,7 +92,7 @@ def choose_subnet(project: Project, choices: Choices, cluster: Cluster) -> IPv4N
     raise ConfigError(f"{' and '.join(map(str, RANGES))} are in use; name a free /{PREFIX_LENGTH} with --subnet")
 
 
-def _list_used(project: Project, cluster: Cluster, bridge: str) -> Iterator[Tuple[IPv4Network, str]]:
+def _list_used(project: Project, cluster: Cluster, bridge: str) -> Iterator[tuple[IPv4Network, str]]:
     yield from ((route, f"the interface {device}") for route, device in project.routes.items() if device != bridge)
     networks = project.document.get("networks", {}).items()
     texts = [(part.get("subnet"), f"networks.{key}") for key, fields in networks for part in fields.get("ipam", {}).get("config", ())]
@@ -107,7 +107,7 @@ def _list_used(project: Project, cluster: Cluster, bridge: str) -> Iterator[Tupl
 def plan_network(
     groups: Sequence[Group],
     stores: Sequence[AdoptedStore],
-    proxy: Optional[Tuple[Container, str]],
+    proxy: tuple[Container, str] | None,
     project: Project,
     choices: Choices,
     cluster: Cluster,
@@ -144,7 +144,7 @@ def plan_network(
     return Network(path, table, members, paths, marked, hide_secrets(config, list_secrets(project), project))
 
 
-def _list_free_numbers(kind: str, earlier: Table) -> List[int]:
+def _list_free_numbers(kind: str, earlier: Table) -> list[int]:
     """Return the numbers that no earlier member has had. The container of a former member may still run."""
     taken = {member.number for member in earlier.members.values() if member.kind == kind != NODE}
     return [number for number in NUMBERS[kind] if number not in taken]
@@ -158,7 +158,7 @@ def _name_network(key: str, project: Project) -> str:
 
 def _describe_member(member: Member, container: Container, moves: bool, project: Project) -> Member:
     fields = container.fields
-    networks: Dict[str, Any] = {_name_network(key, project): own or {} for key, own in fields.get("networks", {}).items()}
+    networks: dict[str, Any] = {_name_network(key, project): own or {} for key, own in fields.get("networks", {}).items()}
     aliases = {network: _keep_names(own.get("aliases", ())) for network, own in networks.items()}
     local = {alias for several in aliases.values() for alias in several} - {container.name}
     names = _keep_names((*(name for name in container.aliases if name.lower() not in local), f"{project.name}-{container.name}-1"))
@@ -173,6 +173,6 @@ def _describe_member(member: Member, container: Container, moves: bool, project:
     )
 
 
-def _keep_names(names: Sequence[str]) -> Tuple[str, ...]:
+def _keep_names(names: Sequence[str]) -> tuple[str, ...]:
     """Return the valid host names among these. No resolver would ask for any other."""
     return tuple(dict.fromkeys(name.lower() for name in names if re.fullmatch(NAME, name, re.ASCII)))

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePath
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.planner.store_kind import Signs, StoreKind
@@ -29,10 +29,10 @@ class AdoptedStore(NamedTuple):
     name: str
     user: str
     password: str
-    run_args: Tuple[str, ...]
+    run_args: tuple[str, ...]
 
     @property
-    def values(self) -> Dict[str, str]:
+    def values(self) -> dict[str, str]:
         """What `osvc-ha create` gets as --env."""
         return {"run_args": " ".join(self.run_args)} if self.run_args else {}
 
@@ -44,7 +44,7 @@ def is_client(container: Container, signs: Signs) -> bool:
     return container.is_client or any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
 
 
-def recognise_server(container: Container, project: Project, choices: Choices) -> Optional[StoreKind]:
+def recognise_server(container: Container, project: Project, choices: Choices) -> StoreKind | None:
     """Return which kind of store a container runs."""
     for _, kind in sorted(KINDS.items()):
         signs = kind.signs
@@ -55,7 +55,7 @@ def recognise_server(container: Container, project: Project, choices: Choices) -
     return None
 
 
-def choose_adopted(containers: Iterable[Container], choices: Choices, deployed: Collection[str]) -> Tuple[str, ...]:
+def choose_adopted(containers: Iterable[Container], choices: Choices, deployed: Collection[str]) -> tuple[str, ...]:
     """Return the value of ``adopt``. deployed: the names of the containers that run as such.
 
     A later import repeats the first one. Otherwise an update or a restore would move a database that has run as a container.
@@ -111,7 +111,7 @@ def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Co
     return AdoptedStore(container, kind.name, name, user, password, tuple(_list_run_args(container, signs)))
 
 
-def _find_value(container: Container, variables: Iterable[str]) -> Optional[str]:
+def _find_value(container: Container, variables: Iterable[str]) -> str | None:
     """Return the first value as the official images read it: from the variable, or from the file that VARIABLE_FILE names."""
     for variable in variables:
         file = container.files.get(container.variables.get(f"{variable}_FILE", ""))

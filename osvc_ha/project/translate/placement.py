@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO
@@ -56,9 +56,7 @@ def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
                 yield Mounted(container.name, f"services.{container.name}.volumes.{number}.data", database)
 
 
-def place_group(
-    group: Group, project: Project, choices: Choices, deployed_way: Optional[str], proxy: Optional[str], report: List[Entry]
-) -> None:
+def place_group(group: Group, project: Project, choices: Choices, deployed_way: str | None, proxy: str | None, report: list[Entry]) -> None:
     """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it. proxy: a Traefik that stays."""
     if group.everywhere:
         group.carried = dict(_list_carried(group, project))
@@ -94,7 +92,7 @@ def place_group(
     report += _list_risks(group, databases, suspects)
 
 
-def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounted], deployed_way: Optional[str]) -> Tuple[str, str]:
+def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounted], deployed_way: str | None) -> tuple[str, str]:
     """Return a safe way, and the reason. Snapshots are safe for any program, and copies do not slow its writes."""
     if deployed_way:
         return deployed_way, "its current data is replicated that way"
@@ -120,7 +118,7 @@ def _advise_way(group: Group, choices: Choices, way: str) -> str:
     return f"{advice}, together with `{others}` for the other services" if others else advice
 
 
-def _list_risks(group: Group, databases: List[Mounted], suspects: List[str]) -> Iterator[Entry]:
+def _list_risks(group: Group, databases: list[Mounted], suspects: list[str]) -> Iterator[Entry]:
     for found in databases:
         if found.database.product in (SQLITE, SQLITE_WAL):
             yield Entry(found.key, REFUSED, found.loss)
@@ -143,7 +141,7 @@ def is_server(container: Container) -> bool:
     return bool(STORE_IMAGE.match(container.image) or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
 
 
-def _explain_ties(group: Group, project: Project, choices: Choices) -> Dict[str, str]:
+def _explain_ties(group: Group, project: Project, choices: Choices) -> dict[str, str]:
     """Map each container that is tied itself to its first reason, with the remedy."""
     found = {}
     for container in group.containers:
@@ -174,14 +172,14 @@ def _list_loose_mounts(container: Container, group: Group, project: Project, cho
         yield Tie("is a store without a volume, and is empty after each start", remedy)
 
 
-def _list_carried(group: Group, project: Project) -> Iterator[Tuple[str, str]]:
+def _list_carried(group: Group, project: Project) -> Iterator[tuple[str, str]]:
     for container in group.containers:
         for source in (mount.source for mount in container.mounts if is_unshared(mount, container)):
             if is_within(source, project.directory) and not group.find_folder(source):
                 yield source, f"{make_allowed_name(PurePath(source).name)}-{digest(source.removeprefix(project.directory))}"
 
 
-def note_unseen_folders(groups: Sequence[Group], moved: Sequence[Container], report: List[Entry]) -> None:
+def note_unseen_folders(groups: Sequence[Group], moved: Sequence[Container], report: list[Entry]) -> None:
     """Say what each container no longer sees of the others' data. moved: the stores and the proxy."""
     owners = [one for group in groups if not group.pinned for one in group.containers] + list(moved)
     for container in (container for group in groups for container in group.containers):

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from copy import deepcopy
 from ipaddress import IPv4Network
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.databases import Database
 
@@ -52,10 +52,10 @@ class Project(NamedTuple):
     inactive: Mapping[str, str] = {}
     settings: Mapping[str, str] = {}
     parse: Callable[[str, str], Any] = lambda name, text: {}
-    absent: Tuple[str, ...] = ()
-    literals: Optional[Collection[str]] = None
+    absent: tuple[str, ...] = ()
+    literals: Collection[str] | None = None
     private: Collection[str] = ()
-    find_database: Callable[[str], Optional[Database]] = lambda source: None
+    find_database: Callable[[str], Database | None] = lambda source: None
     routes: Mapping[IPv4Network, str] = {}
 
     @property
@@ -71,23 +71,23 @@ class Choices(NamedTuple):
     adopt: the containers that become a store if they have another vendor's image of its server.
     """
 
-    files: Tuple[str, ...] = ()
-    profile: Tuple[str, ...] = ()
+    files: tuple[str, ...] = ()
+    profile: tuple[str, ...] = ()
     namespace: str = ""
     agent: str = ""
     home: str = ""
-    replicate: Tuple[str, ...] = ()
-    keep: Tuple[str, ...] = ()
-    without: Tuple[str, ...] = ()
-    together: Tuple[str, ...] = ()
-    services: Tuple[str, ...] = ()
+    replicate: tuple[str, ...] = ()
+    keep: tuple[str, ...] = ()
+    without: tuple[str, ...] = ()
+    together: tuple[str, ...] = ()
+    services: tuple[str, ...] = ()
     proxy: str = ""
     networks: str = ""
     subnet: str = ""
-    everywhere: Tuple[str, ...] = ()
-    movable: Tuple[str, ...] = ()
-    apart: Tuple[str, ...] = ()
-    adopt: Tuple[str, ...] = ()
+    everywhere: tuple[str, ...] = ()
+    movable: tuple[str, ...] = ()
+    apart: tuple[str, ...] = ()
+    adopt: tuple[str, ...] = ()
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""
@@ -105,8 +105,8 @@ class Entry(NamedTuple):
 class Keys:
     """Hands out the keys of a mapping, and accounts for each. What nobody takes is refused, so no key is dropped in silence."""
 
-    def __init__(self, fields: Mapping[str, Any], path: str, report: List[Entry]) -> None:
-        self._left: Dict[str, Any] = deepcopy(dict(fields))
+    def __init__(self, fields: Mapping[str, Any], path: str, report: list[Entry]) -> None:
+        self._left: dict[str, Any] = deepcopy(dict(fields))
         self._path = path
         self._report = report
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import PurePath
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.conventions import OLDEST_TRAEFIK, TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_OPTION
@@ -82,10 +82,10 @@ def locate_directory(path: str) -> str:
 
 
 def take_over(
-    container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry], resolver: str
+    container: Container, others: list[Container], path: str, project: Project, template: Sections, report: list[Entry], resolver: str
 ) -> Proxy:
     """Convert the container, and account for its keys. Raises Kept, and changes nothing then. resolver: of the project's networks."""
-    entries: List[Entry] = []
+    entries: list[Entry] = []
     draft = _Draft(container, project, Keys(container.fields, f"services.{container.name}.", entries), resolver)
     draft.refuse_unfit(others)
     proxy = draft.convert(path, template)
@@ -104,7 +104,7 @@ def take_over(
     return proxy
 
 
-def _find_copy(mount: Mount, container: Container, copies: Mapping[str, Copy]) -> Optional[str]:
+def _find_copy(mount: Mount, container: Container, copies: Mapping[str, Copy]) -> str | None:
     """Return where a mount of another container lies among Traefik's copies; None if it does not. The dynamic files come first."""
     if not mount.is_data or mount.target in container.files or (mount.source in container.apart and not container.everywhere):
         return None
@@ -135,8 +135,8 @@ class _Draft:
         variables = (value for name, value in container.variables.items() if name.startswith(VARIABLE))
         self._filled_in = list(filter(self._secrets.is_filled_in, (*container.words, *variables, *container.labels.values(), *inline)))
         self._dynamic = self.get("providers.file.directory") or self.get("providers.file.filename")
-        self._copies: Dict[str, Copy] = {}
-        self._texts: Dict[str, File] = {}
+        self._copies: dict[str, Copy] = {}
+        self._texts: dict[str, File] = {}
 
     def get(self, setting: str) -> str:
         """Return a static setting, whatever the case of its name."""
@@ -145,7 +145,7 @@ class _Draft:
     def _has_section(self, section: str) -> bool:
         return any(f"{name.lower()}.".startswith(f"{section}.") for name in self._static) and self.get(section).lower() != "false"
 
-    def refuse_unfit(self, others: List[Container]) -> None:
+    def refuse_unfit(self, others: list[Container]) -> None:
         """Raise Kept for what would no longer work."""
         container = self._container
         version = re.search(r":v?(\d+)\.(\d+)", container.image.rpartition("/")[2])
@@ -219,7 +219,7 @@ class _Draft:
         filled_in = value in self._filled_in or any(piece in text for piece in pieces for text in self._filled_in)
         return f"{name}={HIDDEN if hides and (secret or filled_in) else value}"
 
-    def _place_entry_points(self) -> Iterator[Tuple[str, str]]:
+    def _place_entry_points(self) -> Iterator[tuple[str, str]]:
         """Yield each entry point with its address on the node. One that was not published stays closed to clients."""
         settings = ((ADDRESS.match(name), value) for name, value in self._static.items())
         given = {match[1]: value for match, value in settings if match and match[1] != "traefik"}
@@ -256,7 +256,7 @@ class _Draft:
         self._keys.note("settings.entrypoints.osvc-hop", CHANGED, "it is added on port 443, because the nodes reach each other by TLS")
         return "osvc-hop"
 
-    def _carry_settings(self, addresses: Mapping[str, str], secure: str) -> Iterator[Tuple[str, str]]:
+    def _carry_settings(self, addresses: Mapping[str, str], secure: str) -> Iterator[tuple[str, str]]:
         for name, value in self._static.items():
             key = f"settings.{name}"
             lower = name.lower()
@@ -331,7 +331,7 @@ class _Draft:
                 raise Kept(f"its variable {name} does not fit into one line of a file")
         self._texts[VARIABLES] = File("# From Compose.\n" + "".join(f'{name}="{value}"\n' for name, value in variables.items()), 0o600)
 
-    def _carry_arguments(self) -> List[Tuple[str, str, str]]:
+    def _carry_arguments(self) -> list[tuple[str, str, str]]:
         """Return (option, name, value) for `docker run`."""
         labels = dict(self._keys.take("labels") or {})
         labels.pop("traefik.docker.network", None)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from .containers import Container, Mount
 from .project import Kept, Project
@@ -16,13 +16,13 @@ USUAL = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", "/.config
 VARIABLE = "TRAEFIK_"
 
 
-def find_mount(container: Container, path: str) -> Optional[Mount]:
+def find_mount(container: Container, path: str) -> Mount | None:
     """Return the mount that has a path of the container."""
     holding = [mount for mount in container.mounts if f"{path}/".startswith(f"{mount.target.rstrip('/')}/")]
     return max(holding, key=lambda mount: len(mount.target), default=None)
 
 
-def find_texts(container: Container, path: str, project: Project) -> Dict[str, str]:
+def find_texts(container: Container, path: str, project: Project) -> dict[str, str]:
     """Return the text of the file at a path of the container, or of each file below it."""
     found = {target: file.text for target, file in container.files.items()}
     for mount in container.mounts:
@@ -31,7 +31,7 @@ def find_texts(container: Container, path: str, project: Project) -> Dict[str, s
     return {target: text for target, text in found.items() if f"{target}/".startswith(f"{path.rstrip('/')}/")}
 
 
-def read_static(container: Container, project: Project) -> Dict[str, str]:
+def read_static(container: Container, project: Project) -> dict[str, str]:
     """Return the static settings as options, with values as text, and with absolute paths."""
     settings = _read_settings(container, project)
     return {name: _resolve_path(value, container) if value and PATH_SETTING.fullmatch(name) else value for name, value in settings.items()}
@@ -45,7 +45,7 @@ def _resolve_path(path: str, container: Container) -> str:
     return str(resolved)
 
 
-def _read_settings(container: Container, project: Project) -> Dict[str, str]:
+def _read_settings(container: Container, project: Project) -> dict[str, str]:
     """Read the settings where Traefik does: in a file, else in its options, else in its variables."""
     options = dict(_split_options(container))
     named = next((value for name, value in options.items() if name.lower() == "configfile"), "")
@@ -63,7 +63,7 @@ def _read_settings(container: Container, project: Project) -> Dict[str, str]:
     return options or {re.sub(r"\.(\d+)(?=\.)", r"[\1]", name.lower().replace("_", ".")): value for name, value in variables.items()}
 
 
-def _split_options(container: Container) -> Iterator[Tuple[str, str]]:
+def _split_options(container: Container) -> Iterator[tuple[str, str]]:
     words = container.words[1:] if container.words[:1] == ["traefik"] else container.words
     if container.fields.get("entrypoint") not in (None, ["traefik"]) or (words and not words[0].startswith("-")):
         raise Kept("it has an entrypoint or a command of its own")
@@ -75,7 +75,7 @@ def _split_options(container: Container) -> Iterator[Tuple[str, str]]:
             yield name, value
 
 
-def _flatten(value: Any, name: str) -> Iterator[Tuple[str, str]]:
+def _flatten(value: Any, name: str) -> Iterator[tuple[str, str]]:
     if isinstance(value, Mapping) and value:
         for key, member in value.items():
             yield from _flatten(member, f"{name}.{key}".lstrip("."))

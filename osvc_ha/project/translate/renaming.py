@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Any, Dict
+from typing import Any
 
 from .project import SPAN
 
@@ -24,7 +24,7 @@ def write_override(names: Iterable[str]) -> str:
     return f"{HEAD}services:\n" + "".join(f'  "{name}":{closed}' for name in names)
 
 
-def adapt_options(options: Mapping[str, Any], home: str, namespace: str, override: str) -> Dict[str, Any]:
+def adapt_options(options: Mapping[str, Any], home: str, namespace: str, override: str) -> dict[str, Any]:
     """Return the options of import.yaml for a restore. override: that file, for a copy beside its original."""
     found = {**{key: value for key, value in options.items() if key != "agent"}, "home": home, "namespace": namespace}
     # A backup with local networks has its data as Compose would, so it needs no other step.

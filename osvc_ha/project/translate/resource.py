@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
@@ -58,8 +58,8 @@ class Draft:
     group: Group
     node_port: Callable[[int], int]
     network: Network
-    env: Dict[str, str] = field(default_factory=dict)
-    objects: Dict[str, Dict[str, str]] = field(default_factory=dict)
+    env: dict[str, str] = field(default_factory=dict)
+    objects: dict[str, dict[str, str]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         containers = self.group.containers
@@ -112,9 +112,9 @@ class Resource:
         }
         # The agents have to fill in the reference in this one, so it is not quoted.
         self._own_address = ""
-        self._arguments: List[Tuple[str, str]] = []
+        self._arguments: list[tuple[str, str]] = []
 
-    def write_sections(self) -> Tuple[Dict[str, str], Dict[str, str]]:
+    def write_sections(self) -> tuple[dict[str, str], dict[str, str]]:
         """Return the section for the agent, and the same without secrets."""
         self._carry_network()
         self._carry_hosts()
@@ -134,7 +134,7 @@ class Resource:
         public = self._write_section(self._secrets.hide_words(command), [word for _, word in self._arguments])
         return whole, public
 
-    def _write_section(self, command: Sequence[str], arguments: Sequence[str]) -> Dict[str, str]:
+    def _write_section(self, command: Sequence[str], arguments: Sequence[str]) -> dict[str, str]:
         section = dict(self._section)
         if command:
             section["command"] = joined(command)
@@ -400,7 +400,7 @@ class Resource:
         elif container.fields.get("restart") == policy == "no":
             self._keys.note("restart", KEPT)
 
-    def _take_command(self) -> List[str]:
+    def _take_command(self) -> list[str]:
         entrypoint = self._keys.take("entrypoint")
         command = self._keys.take("command") or []
         if entrypoint is not None:

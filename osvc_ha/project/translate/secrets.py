@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import List, Set
 
 from osvc_ha.cluster.types import Sections
 from osvc_ha.planner.secrecy import HIDDEN, Filter, embedded, in_key_file
@@ -32,7 +31,7 @@ def find_secrets(variables: Mapping[str, str]) -> Iterator[str]:
         yield from (secret for secret in found if len(secret) >= SHORTEST)
 
 
-def list_secrets(project: Project) -> Set[str]:
+def list_secrets(project: Project) -> set[str]:
     """Return the secrets that any container of a project may have."""
     found = {*find_secrets(project.variables), *(value for value in project.private if RANDOM.search(value) or UUID.search(value))}
     for source in project.document.get("secrets", {}).values():
@@ -70,7 +69,7 @@ class Secrets:
         """May a text have a secret in it?"""
         return bool(any(embedded(text)) or RANDOM.search(text) or OPTION.search(text) or any(secret in text for secret in self._known))
 
-    def hide_words(self, words: Sequence[str]) -> List[str]:
+    def hide_words(self, words: Sequence[str]) -> list[str]:
         """Return a command without the words that may have a secret, or that follow an option for one."""
         announced = (re.fullmatch(r"-[\w.-]+", before) and (NAME.search(before) or before in ("-a", "-p", "-u")) for before in ("", *words))
         return [HIDDEN if secret or self.may_be_in(word) or self.is_filled_in(word) else word for word, secret in zip(words, announced)]

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from functools import cache
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
 from osvc_ha.admin.operations.folders import Folders, data_of, merge_folder, way_of
@@ -60,16 +60,16 @@ class Import(NamedTuple):
     services: Sequence[Service]
     stores: Mapping[str, AdoptedStore]
     report: Sequence[Entry]
-    proxy: Optional[Proxy]
+    proxy: Proxy | None
     network: Network
 
     @property
-    def groups(self) -> List[Group]:
+    def groups(self) -> list[Group]:
         """The containers of each service."""
         return [service.group for service in self.services]
 
     @property
-    def configs(self) -> Dict[str, Sections]:
+    def configs(self) -> dict[str, Sections]:
         """The config of each service but the stores."""
         shared = {one.path: one.config for one in (self.network, self.proxy) if one}
         return {**shared, **{service.group.path: service.config for service in self.services}}
@@ -95,7 +95,7 @@ class Import(NamedTuple):
                 files += f", because {group.chosen}"
             yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
 
-    def files(self) -> Dict[str, str]:
+    def files(self) -> dict[str, str]:
         """Return the files for git. A sec object has only the names of its keys there."""
         keys = (f"{entry.verdict:8}{entry.key}{': ' if entry.how else ''}{entry.how}" for entry in self.report)
         found = {REPORT: "\n".join((*self.places(), "", *keys, ""))}
@@ -114,7 +114,7 @@ class Import(NamedTuple):
 
 def imported(project: Project, choices: Choices, cluster: Cluster, templates: Mapping[str, Sections]) -> Import:
     """Convert a project. templates: the agent's, by name. ConfigError for what cannot be converted."""
-    report: List[Entry] = []
+    report: list[Entry] = []
     containers = choose_containers(project, choices, report)
     existing = deployed(project, choices, cluster)
     running = [name for service in existing.values() for name in _list_containers(service)]
@@ -172,11 +172,11 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     return Import(project, choices, services, stores, entries, proxy, network)
 
 
-def _list_containers(service: Object) -> List[str]:
+def _list_containers(service: Object) -> list[str]:
     return [keys["name"].partition(".")[2] for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and "name" in keys]
 
 
-def _find_families(groups: Sequence[Group]) -> Dict[str, List[Group]]:
+def _find_families(groups: Sequence[Group]) -> dict[str, list[Group]]:
     """Map each service to those that it should run beside, itself included. One that runs on every node is beside all."""
     by_path = {group.path: group for group in groups}
     ties = ([group.path, *(other.path for other in group.needs if not (group.everywhere or other.everywhere))] for group in groups)
@@ -194,7 +194,7 @@ def _add_needs_of_proxy(groups: Sequence[Group], proxy: Container) -> None:
             group.needs += [other for other in staying if other is not group]
 
 
-def _join_network(group: Group, network: Network) -> Dict[str, str]:
+def _join_network(group: Group, network: Network) -> dict[str, str]:
     needs = sorted({*(other.name for other in group.needs), *(store.name for store in group.stores)})
     labels = {JOINS: NETWORK}
     if needs:
@@ -210,7 +210,7 @@ def _run_everywhere(app: Sections) -> Sections:
     return {**own, "DEFAULT": {**own["DEFAULT"], "topology": "flex", "flex_min": "1", "flex_target": "{#nodes}", "flex_max": "{#nodes}"}}
 
 
-def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
+def _adapt_template(app: Sections, nodes: str, existing: Object | None) -> Sections:
     """Return the template for these nodes.
 
     A service that an import has finished keeps its own values where the template has got new defaults.
@@ -231,13 +231,13 @@ def _needs_home(group: Group) -> bool:
 
 
 def _take_proxy(
-    containers: Dict[str, Container],
+    containers: dict[str, Container],
     project: Project,
     choices: Choices,
     cluster: Cluster,
     templates: Mapping[str, Sections],
-    report: List[Entry],
-) -> Optional[Proxy]:
+    report: list[Entry],
+) -> Proxy | None:
     """Take the project's Traefik out of the containers. One that an earlier import has kept stays, until --proxy names it."""
     found = [name for name, container in containers.items() if container.product == "traefik" and name not in choices.keep]
     name = choices.proxy or next(iter(found), None)
@@ -266,7 +266,7 @@ def _take_proxy(
     return proxy
 
 
-def _account_for_top(project: Project, report: List[Entry]) -> None:
+def _account_for_top(project: Project, report: list[Entry]) -> None:
     keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
     keys.take("name")
     sources = "name file content environment"
@@ -293,7 +293,7 @@ def _account_for_network(keys: Keys) -> None:
 def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
     """Copy each middleware to the containers that use it. Traefik knows a middleware only on the node of the container that defines it."""
     containers = [container for group in groups for container in group.containers]
-    defined = dict[str, Dict[str, str]]()
+    defined = dict[str, dict[str, str]]()
     for label, value in (pair for container in (*proxies, *containers) for pair in container.labels.items()):
         if match := MIDDLEWARE.match(label):
             defined.setdefault(match[1], {})[label] = value
@@ -310,7 +310,7 @@ def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) ->
                 unread += missing
 
 
-def _write_service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
+def _write_service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: list[Entry]) -> Service:
     group = draft.group
     whole = {}
     public = dict[str, Mapping[str, str]]()
@@ -353,7 +353,7 @@ def _list_strings(value: object) -> Iterator[str]:
         yield str(value)
 
 
-def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, Object]:
+def deployed(project: Project, choices: Choices, cluster: Cluster) -> dict[str, Object]:
     """Return the services that an earlier import of this project has made."""
     found = cluster.objects.items()
     return {
@@ -375,7 +375,7 @@ def _refuse_network(network: Network, cluster: Cluster) -> None:
             raise UnsafePlan(f"{path} forwards the UDP port {taken[0]} on every node already; publish another port")
 
 
-def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[Tuple[str, str]]:
+def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[tuple[str, str]]:
     """Yield each container that has written to a replicated folder, and no longer counts as one of its users; with the mount's target."""
     apart = {one.name: one for group in groups for one in group.containers if one.apart}
     if not way_of(service.config):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Dict, List, NamedTuple
+from typing import Any, NamedTuple
 
 from osvc_ha.admin.operations.folders import AUTO
 from osvc_ha.planner.errors import ConfigError
@@ -32,7 +32,7 @@ class Proposal(NamedTuple):
     freed: Sequence[str] = ()
 
 
-def count_fates(result: Import) -> Dict[str, int]:
+def count_fates(result: Import) -> dict[str, int]:
     """Return how many containers move, are replicated stores, run on every node, and stay."""
     counts = {MOVE: 0, STORES: len(result.stores), EVERYWHERE: int(bool(result.proxy)), STAY: 0}
     for group in result.groups:
@@ -70,7 +70,7 @@ def summarise(result: Import, convert: Callable[[Choices], Import], where: str) 
 
 def _condense_remarks(remarks: Sequence[Entry]) -> Iterator[str]:
     """Yield a few lines for all remarks. Those about data come first, and then those about a whole container or network."""
-    alike: Dict[str, List[Entry]] = {}
+    alike: dict[str, list[Entry]] = {}
     for entry in sorted(remarks, key=lambda entry: (not entry.key.endswith(".data"), "profile" in entry.how, entry.key.count("."))):
         alike.setdefault(entry.how, []).append(entry)
     for how, (first, *others) in list(alike.items())[:MOST_KEYS]:
@@ -85,7 +85,7 @@ def _explain_staying(result: Import, proposal: Proposal) -> Iterator[str]:
     best = proposal.result
     if proposal.freed:
         yield f"  {name_some(proposal.freed)}: the options of the last line free them"
-    reasons: Dict[str, List[str]] = {}
+    reasons: dict[str, list[str]] = {}
     for group in (group for group in best.groups if group.pinned):
         for container in group.containers:
             reasons.setdefault(_explain_one(container.name, group, best), []).append(container.name)
@@ -116,7 +116,7 @@ def _propose_options(result: Import, convert: Callable[[Choices], Import]) -> Pr
     takers = ("replicate", "everywhere", "movable")
     # An option replaces its remembered values.
     kept = {option: [value for value in getattr(choices, option) if option != "replicate" or "=" in value] for option in takers}
-    options: Dict[str, Any] = {option: (AUTO, *kept[option]) for option in takers if AUTO not in getattr(choices, option)}
+    options: dict[str, Any] = {option: (AUTO, *kept[option]) for option in takers if AUTO not in getattr(choices, option)}
     if not (staying and options):
         return Proposal(result)
     try:

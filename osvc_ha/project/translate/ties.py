@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from typing import List, NamedTuple, Optional, Set
+from typing import NamedTuple
 
 from osvc_ha.admin.operations.folders import AUTO
 
@@ -26,7 +26,7 @@ class Tie(NamedTuple):
     """Says why a container stays. remedy: what frees it; None where --movable does."""
 
     why: str
-    remedy: Optional[str] = None
+    remedy: str | None = None
 
 
 def is_single(port: Mapping[str, object]) -> bool:
@@ -44,7 +44,7 @@ def is_forwarded(port: Mapping[str, object]) -> bool:
     return port.get("protocol") == "udp" and port.get("host_ip", "") in EVERYWHERE and is_single(port)
 
 
-def list_ties(container: Container, project: Project, choices: Choices) -> List[Tie]:
+def list_ties(container: Container, project: Project, choices: Choices) -> list[Tie]:
     """Return what keeps a container on its node, but for its own folders."""
     ties = [] if container.everywhere else list(_find_ties(container, project))
     if container.name in choices.movable or (AUTO in choices.movable and has_only_socket(container, project)):
@@ -104,7 +104,7 @@ def sort_out(containers: Mapping[str, Container], project: Project, choices: Cho
                 container.apart.add(mount.source)
 
 
-def _list_written(container: Container) -> List[Mount]:
+def _list_written(container: Container) -> list[Mount]:
     return [mount for mount in container.mounts if mount.is_data and mount.writable]
 
 
@@ -117,7 +117,7 @@ def _is_parent(mount: Mount, written: Collection[str], project: Project) -> bool
     return bool(inside) and (is_within(project.directory, mount.source) or len(inside) > max(1, len(written) / 2))
 
 
-def _propose_everywhere(containers: Mapping[str, Container], project: Project, choices: Choices) -> Set[str]:
+def _propose_everywhere(containers: Mapping[str, Container], project: Project, choices: Choices) -> set[str]:
     """Return the containers that serve one node: known programs, those that only read the machine, and the helpers of Traefik."""
     proxies = (one for name, one in containers.items() if one.product == "traefik" and name not in choices.keep)
     of_proxy = [mount.source for proxy in proxies for mount in proxy.mounts if mount.is_data]

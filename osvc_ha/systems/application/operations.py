@@ -5,7 +5,6 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import Optional
 
 from osvc_ha.cluster.bindings import Login
 from osvc_ha.host import Host
@@ -60,7 +59,7 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
     return Result({"bindings": sorted(due)}, lines, "" if finish else then)
 
 
-def _generations(known: Iterable[Optional[Login]]) -> str:
+def _generations(known: Iterable[Login | None]) -> str:
     return " ".join(str(login.generation) for login in known if login)
 
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasting_containers
@@ -211,7 +210,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("application", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the warnings. A store that is down is its own service's trouble, and no reason to restart the application."""
     found = [f"{mistake}; until then this node keeps the earlier bindings" for mistake in desired.mistakes]
     found += [
@@ -229,7 +228,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*found, *(() if health in (HEALTHY, STARTING) else (health,)))
 
 
-def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return why a running application fails its clients, or why a standby would refuse its start."""
     if not actual.started:
         return tuple(f"this standby would refuse the start: {step.why}" for step in plan(actual, desired) if step.do == "resolve")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -30,7 +29,7 @@ def command() -> None:
 @options.source
 @options.keywords
 @shape.output
-def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
+def export(whole: bool, snapshot: Path | None, node: str, settings: Path | None, pairs: tuple[str, ...], form: str) -> None:
     """Print every wanted record as BIND zone text. Changes neither the zone nor this node.
 
     \b
@@ -63,7 +62,7 @@ def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[
 @shape.output
 @options.source
 @options.keywords
-def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
+def remove(yes: bool, snapshot: Path | None, node: str, settings: Path | None, pairs: tuple[str, ...], form: str) -> None:
     """Remove this cluster's records at and below the domain, after the service was purged. Other records stay.
 
     \b

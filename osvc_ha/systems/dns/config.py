@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.cluster.label_options import port
 from osvc_ha.cluster.seedlist import SEEDLISTS, Seedlist, parse_seedlists
@@ -59,7 +59,7 @@ def _ttl(text: str, default: int) -> int:
     return keyword.value(text, read, str(default), type="number", unit="s", least=SHORTEST_TTL, most=LONGEST_TTL, choices=(AUTO,))
 
 
-def _globals(text: str, others: Mapping[str, Any]) -> Tuple[GlobalName, ...]:
+def _globals(text: str, others: Mapping[str, Any]) -> tuple[GlobalName, ...]:
     found: dict[str, GlobalName] = {}
     for word in text.split():
         name, _, mode = word.partition("=")
@@ -74,11 +74,11 @@ def _globals(text: str, others: Mapping[str, Any]) -> Tuple[GlobalName, ...]:
     return tuple(found.values())
 
 
-def _names(text: str, others: Mapping[str, Any]) -> Tuple[str, ...]:
+def _names(text: str, others: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(absolute(word, others["domain"]) for word in text.split())
 
 
-def _addresses(text: str) -> Tuple[str, ...]:
+def _addresses(text: str) -> tuple[str, ...]:
     try:
         found = [ip_address(word.strip()) for word in text.split(",")]
     except ValueError as error:
@@ -144,7 +144,7 @@ class Config:
         _ingress,
         type="service",
     )
-    global_names: Tuple[GlobalName, ...] = keyword.dependent(
+    global_names: tuple[GlobalName, ...] = keyword.dependent(
         "Names for the whole cluster, each with its mode, separated by spaces, as `*=round-robin redis=vip www=load-balancer`. @ is the "
         "domain itself. round-robin: the ingress nodes; vip: the keyword vip; load-balancer: one of Cloudflare's, over the ingress nodes.",
         _globals,
@@ -152,10 +152,10 @@ class Config:
         "words",
         name="global",
     )
-    vip: Tuple[str, ...] = keyword.value(
+    vip: tuple[str, ...] = keyword.value(
         "The address of the names in vip mode: an IPv4, an IPv6, or both separated by a comma.", _addresses, empty=(), type="list"
     )
-    mongo: Tuple[Seedlist, ...] = keyword.value(
+    mongo: tuple[Seedlist, ...] = keyword.value(
         "MongoDB seed lists (mongodb+srv), separated by spaces, as `db=prod/svc/mongo`: the members that this service's replica set has, "
         "or `db=n1:27017,n2,n3/admin?replicaSet=rs0`: these. Only data-bearing, visible members; hosts by name, below the domain.",
         parse_seedlists,
@@ -167,7 +167,7 @@ class Config:
     service_ttl: int = _ttl("The same for names that services ask for; a service's own osvc.dns.ttl wins.", 60)
     mongo_ttl: int = _ttl("The same for SRV and TXT records of seed lists.", 60)
     node_proxied: bool = keyword.flag("Serve the nodes' wildcards through Cloudflare's HTTP proxy; never <node>.<domain> itself.")
-    global_proxied: Tuple[str, ...] = keyword.dependent(
+    global_proxied: tuple[str, ...] = keyword.dependent(
         "Those names of `global` that Cloudflare's HTTP proxy serves, separated by spaces. HTTP(S) only.", _names, (), "words"
     )
     dead_node: str = keyword.choice(

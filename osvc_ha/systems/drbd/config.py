@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
@@ -41,7 +40,7 @@ def _node(written: str) -> str:
     return node_name(shaped(NODE, "node names, separated by spaces")(written))
 
 
-def _pair(written: str) -> Tuple[str, str]:
+def _pair(written: str) -> tuple[str, str]:
     node, _, device = shaped(PER_NODE, "node=/dev/... words")(written).partition("=")
     return node_name(node), device
 
@@ -67,7 +66,7 @@ class Config:
     render: bool = keyword.flag("true: osvc_ha writes the .res from the keywords below. false: an operator does.")
     device: str = keyword.text("For a rendered .res: the DRBD device.", DEVICE, "a device such as /dev/drbd0", "/dev/drbd0")
     disk: str = keyword.file("For a rendered .res: the backing device of every node that `disks` does not name. Required with render.")
-    disks: Tuple[Tuple[str, str], ...] = keyword.many(
+    disks: tuple[tuple[str, str], ...] = keyword.many(
         "For a rendered .res: node=device of the nodes whose backing device differs from disk, separated by spaces; on DRBD 9 "
         "node=none for one that only breaks ties. The file is the same on all nodes, so it is not a matter of scoping.",
         _pair,
@@ -76,7 +75,7 @@ class Config:
     size: str = keyword.text("The size of a new `disk_file`. A file that exists keeps its size.", SIZE, "a size such as 500M or 10G", "1G")
     meta_disk: str = keyword.text("For a rendered .res: where the metadata is.", META, "internal or a device", "internal")
     port: int = keyword.number("For a rendered .res: the TCP port.", 7789, 1, 65535)
-    nodes: Tuple[str, ...] = keyword.many(
+    nodes: tuple[str, ...] = keyword.many(
         "For a rendered .res: the two (DRBD 9: two to sixteen) nodes that hold the data.", _node, "the service's scope", derived=True
     )
     verify_alg: str = keyword.text(

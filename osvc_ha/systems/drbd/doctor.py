@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.host import Host
@@ -14,7 +13,7 @@ from osvc_ha.systems.drbd.client.reading import versions
 from osvc_ha.systems.drbd.plan.requirements import judged
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Does this node's kernel have DRBD, in a version that the templates support?"""
     try:
         found, fix = judged(versions(host.read(Path("/proc/drbd")) or "", host), local_name(), agent)

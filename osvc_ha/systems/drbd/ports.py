@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Set, Tuple
 
 from osvc_ha.cluster import member_ports
 from osvc_ha.host import Completed, Host
@@ -15,7 +14,7 @@ from osvc_ha.systems.drbd.client.steps import ADDRESS
 KEYWORDS = ("res", "render", "drbdadm")
 
 
-def read_ports(path: str, keywords: Mapping[str, str], host: Host) -> Tuple[Set[int], Set[str]]:
+def read_ports(path: str, keywords: Mapping[str, str], host: Host) -> tuple[set[int], set[str]]:
     """Return the ports, and the peers' addresses. A .res that somebody else has written may use a network of its own.
 
     ObserveError while drbdadm does not know the resource.

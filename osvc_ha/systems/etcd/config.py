@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
@@ -72,7 +71,7 @@ class Config:
         return bool(self.password_file) and not self.tls_cert
 
     @property
-    def tls_files(self) -> Optional[Tls]:
+    def tls_files(self) -> Tls | None:
         """The files of CA, certificate and key; None without TLS."""
         if self.issues:
             return Tls(*(str(self.file(name)) for name in (CA, MEMBER, MEMBER)))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import server_environment
@@ -15,7 +14,7 @@ from osvc_ha.plugins.findings import Finding, ok
 FIXED = (3, 5, 24)
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Every member but the first has joined as a learner. Older versions do not store its promotion where 3.6 looks for it."""
     for program in {resource.get("etcd", "etcd") for resource in resources}:
         with suppress(ApplyError):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -18,7 +17,7 @@ from osvc_ha.systems.etcd.plan import desired
 from .config import Config
 
 
-def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path]) -> Result:
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Path | None) -> Result:
     """Begin a new cluster on this node, with the keys of the snapshot FILE, or else with this node's own keys. Stop the service and every
     Patroni that uses it first. The old data is kept beside the new.
     """

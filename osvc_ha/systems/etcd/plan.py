@@ -20,7 +20,6 @@ from __future__ import annotations
 
 import zlib
 from dataclasses import replace
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.addresses import addresses_of
 from osvc_ha.cluster.types import Cluster, full_path
@@ -58,7 +57,7 @@ def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) 
     return step(do, member.node, why, desired, patience, at=at, id=member.id)
 
 
-def own_member(actual: Actual, desired: Desired) -> Optional[Member]:
+def own_member(actual: Actual, desired: Desired) -> Member | None:
     """Return this node's entry in the member list."""
     name = desired.config.member(desired.local)
     return next((member for member in actual.members if member.name == name or member.peer == desired.peer(desired.local)), None)
@@ -88,7 +87,7 @@ def stranger(actual: Actual, desired: Desired) -> str:
 MAJORITY_SECONDS = 10.0
 
 
-def start(actual: Actual, desired: Desired) -> Optional[Step]:
+def start(actual: Actual, desired: Desired) -> Step | None:
     """Return the next step."""
     refusal = stranger(actual, desired) or ("" if actual.pid else _refusal(actual, desired))
     if refusal:
@@ -115,7 +114,7 @@ def _refusal(actual: Actual, desired: Desired) -> str:
     return actual.unfit
 
 
-def _running(actual: Actual, desired: Desired) -> Optional[Step]:
+def _running(actual: Actual, desired: Desired) -> Step | None:
     here = actual.answers.get(desired.local)
     own = own_member(actual, desired)
     patience = desired.config.ready_timeout
@@ -174,12 +173,12 @@ def _is_dead(member: Member, actual: Actual, desired: Desired) -> bool:
 # STOP ends the process, and the member stays one. UNPROVISION also leaves the cluster, and removes the files.
 
 
-def stop(actual: Actual, desired: Desired) -> Optional[Step]:
+def stop(actual: Actual, desired: Desired) -> Step | None:
     """Return a leader that gets SIGTERM hands over by itself."""
     return step("end", "etcd", "OpenSVC stops etcd on this node", desired) if actual.pid else None
 
 
-def unprovision(actual: Actual, desired: Desired) -> Optional[Step]:
+def unprovision(actual: Actual, desired: Desired) -> Step | None:
     """The data goes only when the others have a majority without it, or all go."""
     if actual.has_data and not desired.last and not stranger(actual, desired):
         own = own_member(actual, desired)
@@ -203,7 +202,7 @@ FULL = 0.7
 WASTE = 0.05
 
 
-def follow(actual: Actual, desired: Desired) -> Optional[Step]:
+def follow(actual: Actual, desired: Desired) -> Step | None:
     """Return the next step."""
     if actual.long_log:
         return step("shorten", LOG, f"{desired.config.file(LOG)} is long", desired)
@@ -220,7 +219,7 @@ def follow(actual: Actual, desired: Desired) -> Optional[Step]:
     return None if actual.silent else _space(actual, desired) or _reclaim(actual, desired)
 
 
-def _space(actual: Actual, desired: Desired) -> Optional[Step]:
+def _space(actual: Actual, desired: Desired) -> Step | None:
     """A member serves nobody while it is defragmented. So all have to answer, and a leader hands over first."""
     quota = desired.config.quota_mb * MB
     here = desired.url(desired.local)
@@ -242,7 +241,7 @@ def _space(actual: Actual, desired: Desired) -> Optional[Step]:
     return None
 
 
-def _reclaim(actual: Actual, desired: Desired) -> Optional[Step]:
+def _reclaim(actual: Actual, desired: Desired) -> Step | None:
     """A full etcd refuses writes until old revisions go, and counts its free pages only at a write. So its sizes prove nothing.
 
     This is tried once for each revision. The snapshot remembers that, and keeps the old revisions.
@@ -258,7 +257,7 @@ def _reclaim(actual: Actual, desired: Desired) -> Optional[Step]:
 # What the status says beside the steps of a start.
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return warnings of a member that runs."""
     if not actual.pid or not desired.scope:
         return ()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.addresses import is_address
 from osvc_ha.planner.types import Verb
@@ -38,7 +38,7 @@ class Answer(NamedTuple):
     leader: str = ""
     size: int = 0
     used: int = 0
-    alarms: Tuple[str, ...] = ()
+    alarms: tuple[str, ...] = ()
     revision: int = 0
 
 
@@ -71,16 +71,16 @@ class Actual:
 
     pid: int = 0
     age: float = 0.0
-    argv: Tuple[str, ...] = ()
+    argv: tuple[str, ...] = ()
     listens: bool = False
     has_data: bool = False
     has_files: bool = False
-    identity: Optional[str] = None
+    identity: str | None = None
     answers: Mapping[str, Answer] = field(default_factory=dict)
     troubles: Mapping[str, str] = field(default_factory=dict)
-    closed: Tuple[str, ...] = ()
-    empty: Tuple[str, ...] = ()
-    members: Tuple[Member, ...] = ()
+    closed: tuple[str, ...] = ()
+    empty: tuple[str, ...] = ()
+    members: tuple[Member, ...] = ()
     snapshots: Mapping[str, float] = field(default_factory=dict)
     unfit: str = ""
     issued: bool = True
@@ -93,12 +93,12 @@ class Actual:
         return next((node for node, answer in self.answers.items() if answer.id and answer.leader == answer.id), "")
 
     @property
-    def silent(self) -> Tuple[Member, ...]:
+    def silent(self) -> tuple[Member, ...]:
         """The members that do not answer."""
         return tuple(member for member in self.members if all(answer.id != member.id for answer in self.answers.values()))
 
     @property
-    def alarms(self) -> Tuple[str, ...]:
+    def alarms(self) -> tuple[str, ...]:
         """NOSPACE and CORRUPT."""
         return tuple(sorted({alarm for answer in self.answers.values() for alarm in answer.alarms}))
 
@@ -114,11 +114,11 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    scope: Tuple[str, ...] = ()
+    scope: tuple[str, ...] = ()
     addresses: Mapping[str, str] = field(default_factory=dict)
-    running: Tuple[str, ...] = ()
-    dead: Tuple[str, ...] = ()
-    waiting: Tuple[str, ...] = ()
+    running: tuple[str, ...] = ()
+    dead: tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
     majority: bool = True
     last: bool = False
 
@@ -136,7 +136,7 @@ class Desired:
         return self.addresses[self.local] if is_address(self.addresses[self.local]) else "0.0.0.0"
 
 
-def options(desired: Desired) -> Tuple[str, ...]:
+def options(desired: Desired) -> tuple[str, ...]:
     """Return etcd's options, without those that count only at a member's first start."""
     config = desired.config
     found = {

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.host import Host
@@ -30,7 +29,7 @@ def _ask_node(config: Config, word: str, node: str, host: Host) -> Record:
     return own.disk.read()
 
 
-def _read_age(path: str, method: str, node: str, host: Host) -> Optional[float]:
+def _read_age(path: str, method: str, node: str, host: Host) -> float | None:
     record = _ask_node(parse({"path": path, "method": method}), "show", node, host)
     return record.age if record.copy else None
 
@@ -52,7 +51,7 @@ def _lend_snapshots(path: str, local: str, peers: Sequence[str], host: Host) -> 
         load_method(config).deactivate(config, Host())
 
 
-def _abandon_snapshots(path: str, directory: str, node: str, host: Host) -> Tuple[str, ...]:
+def _abandon_snapshots(path: str, directory: str, node: str, host: Host) -> tuple[str, ...]:
     return _ask_node(parse({"path": path, "directory": directory, "method": SNAPSHOTS}), "abandon", node, host).aside
 
 

@@ -13,7 +13,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Optional, Tuple, Union
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import UnsafePlan
@@ -122,7 +121,7 @@ def _refuse_old_copy(records: Mapping[str, Record], errors: Mapping[str, str], d
         raise UnsafePlan(f"the newest copy, on {source}, is {age:.0f} s old, and max_age={config.max_age:.0f}; {remedy}")
 
 
-def _measure_lag(age: float, writer: str, records: Mapping[str, Record], desired: Desired) -> Optional[float]:
+def _measure_lag(age: float, writer: str, records: Mapping[str, Record], desired: Desired) -> float | None:
     """Return the seconds for which the writer has outlived a copy of this age; None if no agent knows of its end."""
     silences = []
     for listener, time in desired.last_heard.get(writer, {}).items():
@@ -147,7 +146,7 @@ def _describe_unheard(nodes: Sequence[str], errors: Mapping[str, str]) -> Unsafe
     return UnsafePlan(f"another node may have a newer copy ({silent}); bring it back, or set allow_start_alone=true to go on without it")
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the warnings."""
     return tuple(_notes(actual, desired))
 
@@ -156,14 +155,14 @@ def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
     for node, standby in actual.standbys.items():
         if standby.error or (standby.behind or 0) > SLOW_SECONDS + 2 * desired.config.interval:
             yield f"the copy on {node} is not current: {standby.error or 'the changes come faster than they are sent'}"
-    nodes: Mapping[str, Union[Record, Standby]] = {desired.local: actual.record, **actual.standbys}
+    nodes: Mapping[str, Record | Standby] = {desired.local: actual.record, **actual.standbys}
     for node, state in nodes.items():
         yield from (f"{node}: {warning}" for warning in state.warnings)
         if folders := state.aside:
             yield f"{node} has set aside files with writes that may be lost, in {' '.join(folders)}; take what you need, and delete that"
 
 
-def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what the active node knows against each copy. ssh notices a cut connection too late, so the copy's age counts too."""
     if not actual.record.active:
         return ()

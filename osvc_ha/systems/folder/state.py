@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.types import Object
 from osvc_ha.planner.types import Verb
@@ -32,7 +32,7 @@ class Copy(NamedTuple):
     serial: int = FINAL
     history: Mapping[str, int] = {}
 
-    def contains(self, other: Optional[Copy]) -> bool:
+    def contains(self, other: Copy | None) -> bool:
         """Does this copy descend from every write of the other one?"""
         return other is not None and {**self.history, self.term.nonce: self.serial}.get(other.term.nonce, -1) >= other.serial
 
@@ -49,16 +49,16 @@ class Record(NamedTuple):
     The rest is for snapshots. snapshots: the whole ones that it has. damage: why it has no copy. warnings: about its file system.
     """
 
-    copy: Optional[Copy] = None
+    copy: Copy | None = None
     promised: Term = Term()
     filled: bool = False
     age: float = 0.0
     active: bool = False
-    aside: Tuple[str, ...] = ()
+    aside: tuple[str, ...] = ()
     snapshots: Sequence[str] = ()
     damage: str = ""
     warnings: Sequence[str] = ()
-    clock: Optional[float] = None
+    clock: float | None = None
 
 
 def copy_from(fields: Any) -> Copy:
@@ -78,11 +78,11 @@ class Standby(NamedTuple):
     age: the seconds that its copy is behind now.
     """
 
-    behind: Optional[float] = None
+    behind: float | None = None
     error: str = ""
-    aside: Tuple[str, ...] = ()
-    warnings: Tuple[str, ...] = ()
-    age: Optional[float] = None
+    aside: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    age: float | None = None
 
 
 @dataclass(frozen=True)
@@ -109,13 +109,13 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    peers: Tuple[str, ...] = ()
-    alive: Tuple[str, ...] = ()
-    idle: Tuple[str, ...] = ()
+    peers: tuple[str, ...] = ()
+    alive: tuple[str, ...] = ()
+    idle: tuple[str, ...] = ()
     majority: bool = False
-    service: Optional[Object] = field(default=None, repr=False, compare=False)
+    service: Object | None = field(default=None, repr=False, compare=False)
     last_heard: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
-    yielding: Tuple[str, ...] = ()
+    yielding: tuple[str, ...] = ()
 
     @property
     def orders(self) -> str:

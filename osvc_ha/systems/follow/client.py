@@ -5,7 +5,6 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.agents.jobs import files as jobs
 from osvc_ha.agents.jobs.process import find_node_process
@@ -61,7 +60,7 @@ def find_own_process(config: Config, host: Host) -> int:
     return processes.confirm(reported, ours, host) or next((process.pid for process in processes.search(ours, host)), 0)
 
 
-def read_command(pid: int, host: Host) -> Tuple[str, ...]:
+def read_command(pid: int, host: Host) -> tuple[str, ...]:
     """Return the command line of a follower, without the interpreter that the first line of a script puts in front."""
     argv = processes.command_line(pid, host)
     at = argv.index("watch") if "watch" in argv else 1

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.conventions import LOG_FORMATS
@@ -30,7 +30,7 @@ def _parse_runtime_dir(written: str) -> Path:
     return Path(written)
 
 
-def _pairs(written: str, others: Mapping[str, Any]) -> Tuple[str, ...]:
+def _pairs(written: str, others: Mapping[str, Any]) -> tuple[str, ...]:
     systems = _systems(others.get("like", ()), others.get("systems", ()))
     words = tuple(shlex.split(written))
     for word in words:
@@ -40,7 +40,7 @@ def _pairs(written: str, others: Mapping[str, Any]) -> Tuple[str, ...]:
     return words
 
 
-def _systems(like: Tuple[str, ...], systems: Tuple[str, ...]) -> Tuple[str, ...]:
+def _systems(like: tuple[str, ...], systems: tuple[str, ...]) -> tuple[str, ...]:
     return systems or (() if like else ("haproxy",))
 
 
@@ -51,11 +51,11 @@ class Config:
     path: str = keyword.value(
         "The service this is a resource of, as namespace/kind/name.", _service, "this one", type="service", derived=True
     )
-    like: Tuple[str, ...] = keyword.many(
+    like: tuple[str, ...] = keyword.many(
         "Resources of this service whose systems it follows, with the keywords that they have; separated by spaces.", str
     )
-    systems: Tuple[str, ...] = keyword.many("Further systems to follow, separated by spaces. Without like: haproxy.", str)
-    keywords: Tuple[str, ...] = keyword.dependent(
+    systems: tuple[str, ...] = keyword.many("Further systems to follow, separated by spaces. Without like: haproxy.", str)
+    keywords: tuple[str, ...] = keyword.dependent(
         "Their keywords, as SYSTEM.KEYWORD=VALUE, separated by spaces and quoted as in a shell.", _pairs, (), "words"
     )
     settings: str = keyword.value("A YAML file with their keywords by system.", str, type="file")
@@ -76,7 +76,7 @@ class Config:
     log_format: str = keyword.choice("The follower's log. journald: as text, and with fields in the journal.", *LOG_FORMATS)
 
     @property
-    def argv(self) -> Tuple[str, ...]:
+    def argv(self) -> tuple[str, ...]:
         """The command that runs it."""
         words = [self.program, "watch", *self.systems, "--runtime-dir", str(self.runtime_dir), "--resync", str(self.resync)]
         words += ["--service", self.path]

@@ -13,8 +13,6 @@ Theory.
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.last_check import troubles
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
@@ -49,7 +47,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     return () if actual.looked or actual.begins else (Step("await", "watch", "wait for the follower's first check"),)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what the follower cannot put right."""
     return troubles(actual.seen)
 

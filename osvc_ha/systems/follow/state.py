@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Optional, Tuple
 
 from osvc_ha.planner.last_check import Seen
 
@@ -17,7 +16,7 @@ class Actual:
     """
 
     pid: int = 0
-    argv: Tuple[str, ...] = ()
+    argv: tuple[str, ...] = ()
     age: float = 0.0
     seen: Seen = field(default_factory=Seen)
     files: bool = False
@@ -37,7 +36,7 @@ class Desired:
     gone: nothing of it is to stay.
     """
 
-    running: Optional[bool]
-    argv: Tuple[str, ...]
+    running: bool | None
+    argv: tuple[str, ...]
     stale: float
     gone: bool = False

@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
@@ -21,7 +20,7 @@ LONGEST_RUNTIME_DIR = 97 - len("/authority.sock")
 LONGER = ("check_timeout", "connect_timeout")
 
 
-def _binds(written: str) -> Tuple[str, ...]:
+def _binds(written: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(_bind(part.strip()) for part in written.split(",") if part.strip()))
 
 
@@ -38,7 +37,7 @@ def _bind(text: str) -> str:
         raise Unfit(f"{error}; * is every address") from error
 
 
-def _nameserver(written: str) -> Tuple[str, int]:
+def _nameserver(written: str) -> tuple[str, int]:
     where, port = endpoint(written, 53)
     return address(where), port
 
@@ -72,8 +71,8 @@ class Config:
         "Where the files are that osvc.l4.auth may name, each `user:password`, mode 0600.", Path, "/etc/osvc_ha/credentials", type="file"
     )
     haproxy: str = keyword.value("The program.", str, "haproxy", type="program")
-    bind: Tuple[str, ...] = keyword.value("Addresses to listen on, comma separated.", _binds, "*", type="list")
-    maxconn: Optional[int] = keyword.number_or_auto(
+    bind: tuple[str, ...] = keyword.value("Addresses to listen on, comma separated.", _binds, "*", type="list")
+    maxconn: int | None = keyword.number_or_auto(
         "Clients of one listener at most; lowered, with a warning, when the limit on open files is too low. "
         "auto: what it allows, up to 20000.",
         1,
@@ -104,9 +103,9 @@ class Config:
     hard_stop_after: int = keyword.number("Seconds an old worker may outlive a reload.", 30, 1, 86_400, unit="s")
     workers: int = keyword.number("Old workers at most; the eldest is stopped when a reload would exceed it.", 8, 1, 1000)
     reload_interval: float = keyword.number("Least seconds between two reloads, plus up to a fifth of jitter.", 2, 0, 3600, unit="s")
-    start_command: Tuple[str, ...] = keyword.command("Starts HAProxy when something else than osvc_ha owns the process.")
-    stop_command: Tuple[str, ...] = keyword.command("Stops it.")
-    reload_command: Tuple[str, ...] = keyword.command("Reloads it, as `systemctl reload haproxy` or `podman kill -s USR2 haproxy`.")
+    start_command: tuple[str, ...] = keyword.command("Starts HAProxy when something else than osvc_ha owns the process.")
+    stop_command: tuple[str, ...] = keyword.command("Stops it.")
+    reload_command: tuple[str, ...] = keyword.command("Reloads it, as `systemctl reload haproxy` or `podman kill -s USR2 haproxy`.")
     user: str = keyword.text(
         "The account of HAProxy's workers, a name or a number; the master process stays root. "
         "Empty: `haproxy`, or 65534 on a node without it; with `start_command`, that of the command.",
@@ -132,11 +131,11 @@ class Config:
         most=65535,
     )
     allow_empty: bool = keyword.flag("true: close all listeners when no service is labelled any more. false: keep the last ones.")
-    target_hosts: Tuple[str, ...] = keyword.many(
+    target_hosts: tuple[str, ...] = keyword.many(
         "The servers that osvc.l4.target_host may name, separated by spaces; `*.` in front for all below. Empty: none.",
         lambda written: host(written, wildcard=True),
     )
-    nameservers: Tuple[Tuple[str, int], ...] = keyword.many(
+    nameservers: tuple[tuple[str, int], ...] = keyword.many(
         "The addresses of the DNS servers that HAProxy asks for these names. Empty: those of /etc/resolv.conf.", _nameserver
     )
     # No keywords: milliseconds that ``at_distance`` allows for a round trip, and adds for a check's connection.
@@ -217,7 +216,7 @@ class Config:
         return self.runtime_dir / "candidate.cfg"
 
     @property
-    def sockets(self) -> Tuple[Path, ...]:
+    def sockets(self) -> tuple[Path, ...]:
         """All that HAProxy makes."""
         return self.runtime_socket, self.master_socket, self.authority_socket
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
@@ -12,7 +11,7 @@ from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.client.process import master_socket_error
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Can osvc_ha tell the older workers that a server has left, where systemd or a container runs HAProxy?"""
     for keywords in resources:
         try:

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, List
 
 import yaml
 
@@ -35,7 +34,7 @@ REPLAY = ("--setParameter=recoverFromOplogAsStandalone=true", "--setParameter=ta
 OLD_SET = "osvc_ha_old_set"
 
 
-def choose_values(path: str) -> Dict[str, str]:
+def choose_values(path: str) -> dict[str, str]:
     """The members go by their addresses, because the application's driver connects to each, and a container may resolve no node."""
     return {"server_username": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.yml", "allow_addresses": "true"}
 
@@ -105,7 +104,7 @@ def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     keep_copy(config, Path(config.data), host)
 
 
-def list_folders(config: Config) -> List[Path]:
+def list_folders(config: Config) -> list[Path]:
     """The data has the replica set's configuration too."""
     return [Path(config.data)]
 

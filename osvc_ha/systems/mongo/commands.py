@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import click
 
@@ -122,7 +122,7 @@ def command() -> None:
 @shape.confirmed
 @options.keywords
 @shape.output
-def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
+def force_reconfig(survivors: str, path: str, yes: bool, settings: Path | None, pairs: tuple[str, ...], form: str) -> None:
     """Continue with a minority: make the SURVIVORS the whole replica set after the other members were lost for good.
 
     \b
@@ -158,7 +158,7 @@ def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path
 @shape.confirmed
 @options.keywords
 @shape.output
-def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
+def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Path | None, pairs: tuple[str, ...], form: str) -> None:
     """Rename members: OLD=NEW, each as host:port. Data, votes and clients' writes are not affected.
 
     \b
@@ -190,7 +190,7 @@ def _renamings(names: Sequence[str]) -> list[tuple[str, str]]:
     return found
 
 
-def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Host) -> Config:
+def _config(path: str, settings: Path | None, pairs: Sequence[str], host: Host) -> Config:
     if not path:
         [(_, found)] = options.load_systems(("mongo",), settings, pairs, host)
         assert isinstance(found, Config)
@@ -258,7 +258,7 @@ def _describe(remains: Remains) -> list[str]:
     reported = []
     for report in remains.reports:
         part = "survives" if remains.survives(report.host) else "is dropped"
-        moment = datetime.fromtimestamp(report.optime[1], timezone.utc).isoformat(timespec="seconds").replace("+00:00", "Z")
+        moment = datetime.fromtimestamp(report.optime[1], UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
         last = f"last operation {moment} (term {report.optime[0]}, {report.optime[1]}.{report.optime[2]})" if report.optime[1] else ""
         reported.append(f"{report.host} {part}: {', '.join(filter(None, (report.state, last, report.trouble)))}")
     return reported

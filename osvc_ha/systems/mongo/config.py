@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Optional, Tuple
 
 from osvc_ha.cluster import own_images
 from osvc_ha.cluster.seedlist import SEEDLISTS
@@ -86,9 +85,9 @@ class Config:
     )
     engine: str = own_images.declare_engine()
     uid: int = own_images.declare_uid()
-    run_args: Tuple[str, ...] = own_images.declare_run_args()
+    run_args: tuple[str, ...] = own_images.declare_run_args()
     settings: str = keyword.file("A YAML file in the form of mongod.conf, for what no keyword sets. It holds from the next start on.")
-    cache_mb: Optional[int] = keyword.number_or_auto(
+    cache_mb: int | None = keyword.number_or_auto(
         "WiredTiger's cache in MB. auto: mongod's own choice, half of the machine's memory less 1 GB; name a number "
         "where other programs run.",
         256,
@@ -96,7 +95,7 @@ class Config:
         unit="MB",
     )
     # mongod's own bounds: it refuses less than 990 MB.
-    oplog_mb: Optional[int] = keyword.number_or_auto(
+    oplog_mb: int | None = keyword.number_or_auto(
         "The size of a new member's oplog in MB. auto: mongod's own choice, 5 % of the disk.", 990, 10_000_000, unit="MB"
     )
     quiet: bool = keyword.flag("true: connections that begin or end are not logged; HAProxy's checks make 1800 such lines a minute.", True)
@@ -172,7 +171,7 @@ class Config:
         return f"{self.directory}/mongodb-{self.port}.sock"
 
     @property
-    def tls_files(self) -> Optional[Tls]:
+    def tls_files(self) -> Tls | None:
         """The files that the keywords name; None without TLS."""
         return Tls(self.tls_ca, self.tls_cert_key, self.tls_cert_key) if self.tls else None
 

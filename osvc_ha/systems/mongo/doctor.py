@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import can_hang_up
 from osvc_ha.plugins.findings import Finding, ok, warn
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Check that this node can end connections.
 
     Tried on a connection of the doctor's own, because `ss` ends well also where the kernel refuses.

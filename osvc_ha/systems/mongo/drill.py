@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from datetime import datetime
 from pathlib import Path
-from typing import Tuple
 
 from pymongo.errors import PyMongoError
 
@@ -25,7 +24,7 @@ def _open(config: Config, address: str, port: int, seconds: float, host: Host) -
     return Collection(str(peer), w="majority", **options)
 
 
-def _parse(line: str) -> Tuple[float, str]:
+def _parse(line: str) -> tuple[float, str]:
     said = json.loads(line)
     return datetime.strptime(said["t"]["$date"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp(), f"mongod: {said['msg']}"
 

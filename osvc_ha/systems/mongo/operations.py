@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -20,7 +19,7 @@ from .plan.stop import switchover
 from .plan.topology import primary
 
 
-def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path]) -> Result:
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Path | None) -> Result:
     """Load the backup FILE into a replica set that runs, and has no databases yet."""
     file = existing(file)
     actual = observe(config, cluster, host)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from osvc_ha.cluster.types import Cluster
@@ -34,9 +34,7 @@ def holding(config: Config, cluster: Cluster, host: Host) -> Holding:
     view = observe(config, cluster, host).views[cluster.local]
     if not view.optime:
         return in_files(Path(config.directory), lambda name: name.endswith(".wt"), host)
-    return Holding(
-        f"{view.state}, last operation {datetime.fromtimestamp(view.optime, timezone.utc):%Y-%m-%d %H:%M:%S} UTC", (view.optime,)
-    )
+    return Holding(f"{view.state}, last operation {datetime.fromtimestamp(view.optime, UTC):%Y-%m-%d %H:%M:%S} UTC", (view.optime,))
 
 
 def orders(config: Config, cluster: Cluster, survivors: Sequence[str]) -> Iterator[Order]:

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from fnmatch import fnmatch
 from pathlib import Path
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -66,7 +66,7 @@ def _find_primary(actual: Actual, wanted: Desired) -> str:
     return head
 
 
-def _list_spare(actual: Actual, wanted: Desired, host: Host) -> List[str]:
+def _list_spare(actual: Actual, wanted: Desired, host: Host) -> list[str]:
     """Return the secondaries that are in sync, from which no member copies, and without which a majority acknowledges writes."""
     config = wanted.config
     head = _find_primary(actual, wanted)
@@ -114,7 +114,7 @@ def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Fac
     return {"engine": config.engine, "program": config.mongod, "storage": json.dumps(settings.get("storage", {})), **logins}
 
 
-def _read_optime(status: Mapping[str, Any], kind: str) -> Tuple[int, Any]:
+def _read_optime(status: Mapping[str, Any], kind: str) -> tuple[int, Any]:
     return status["optimes"][kind]["t"], status["optimes"][kind]["ts"]
 
 
@@ -172,7 +172,7 @@ def _list_files(data: Path) -> Listing:
 
 def _copy_changed(data: Path, first: Listing, to: Path) -> None:
     """first: the files as they were before the first layer."""
-    sizes: Dict[str, int] = {}
+    sizes: dict[str, int] = {}
     try:
         for name, facts in _list_files(data).items():
             if name in first and (first[name].st_ino, first[name].st_ctime_ns) == (facts.st_ino, facts.st_ctime_ns):
@@ -211,7 +211,7 @@ def _keep_listed(folder: Path, user: str) -> None:
     try:
         with untrusted.open_entry(folder, LIST) as file, open(file, "rb", closefd=False) as text:
             sizes = json.load(text)
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         raise ConfigError(f"{folder}/{LIST}: is missing or damaged; put all layers of the backup into a new folder") from None
     entries = dict(untrusted.walk_entries(folder))
     found = {name: facts.st_size for name, facts in entries.items() if stat.S_ISREG(facts.st_mode)}

@@ -13,7 +13,7 @@ def answers(server: str, address: str, port: int, host: Host) -> bool:
     try:
         with session(Peer(address, port), SECONDS, login=False) as talk:
             talk.ask("listDatabases", nameOnly=True)
-    except (Trouble, ImportError):
+    except Trouble, ImportError:
         # Without pymongo this machine cannot ask. The doctor reports the missing package by itself.
         return False
     return True

@@ -6,7 +6,6 @@ import json
 from collections.abc import Iterable, Mapping
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.routes import SECONDS
@@ -18,7 +17,7 @@ from osvc_ha.systems.network.config import ADDRESSES
 VPNS = ("wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco")
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Do the containers' packets reach another node by a public address, and not through a VPN?"""
     try:
         files = (host.read(Path(keywords["directory"], ADDRESSES)) or "{}" for keywords in resources)

@@ -11,7 +11,6 @@ import math
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.addresses import address_of
@@ -36,7 +35,7 @@ SILENT_SECONDS = 4.0
 HEARD_SECONDS = 2.0
 
 
-def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> Dict[str, str]:
+def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> dict[str, str]:
     """Map each silent node to one that answers. A node that is really down loses nothing by that. silences: node -> seconds."""
     heard = sorted(node for node, seconds in silences.items() if seconds < HEARD_SECONDS)
     silent = [node for node, seconds in silences.items() if seconds > SILENT_SECONDS]
@@ -50,11 +49,11 @@ class Keeper:
     def __init__(self, hosting: Hosting) -> None:
         self._hosting = hosting
         self._host = hosting.host
-        self._detours: Dict[str, str] = {}
+        self._detours: dict[str, str] = {}
         # Path -> what it was last checked for, and when it is due again (Host.monotonic).
-        self._checked: Dict[str, Tuple[object, float]] = {}
-        self._failures: Dict[str, str] = {}
-        self._places: Dict[str, object] = {}
+        self._checked: dict[str, tuple[object, float]] = {}
+        self._failures: dict[str, str] = {}
+        self._places: dict[str, object] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""
@@ -81,7 +80,7 @@ class Keeper:
                 addresses = (table.find_address(member, "") for member in table.members.values() if member.kind == ONE)
                 call_addresses(name_device(service.path), addresses)
 
-    def _measure_silences(self, cluster: Cluster) -> Dict[str, float]:
+    def _measure_silences(self, cluster: Cluster) -> dict[str, float]:
         found = {}
         for node in (node for name, node in cluster.nodes.items() if name != cluster.local):
             with suppress(ConfigError):

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterator, Mapping
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.bindings import access_of, bindings_of
 from osvc_ha.cluster.labels import list_listeners
@@ -123,7 +122,7 @@ def _sum_files(files: Mapping[str, str]) -> str:
     return hashlib.sha256(repr(files).encode()).hexdigest()[:16]
 
 
-def _list_tunnels(actual: Actual, desired: Desired, table: Table) -> Dict[str, Tuple[str, Tunnel]]:
+def _list_tunnels(actual: Actual, desired: Desired, table: Table) -> dict[str, tuple[str, Tunnel]]:
     """Each pair of nodes has a number of its own, so a packet that comes through a third node still arrives in the right tunnel."""
     found = {}
     project = int(table.subnet.network_address) >> 12 & 0xFFFF
@@ -154,7 +153,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("network", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the warnings."""
     return (*desired.mistakes, *risks(actual, desired), *_list_dropped_ports(actual, desired))
 
@@ -168,7 +167,7 @@ def _list_dropped_ports(actual: Actual, desired: Desired) -> Iterator[str]:
         yield f"Docker's firewall backend nftables drops what is sent to UDP port {ports}; {remedy}"
 
 
-def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the nodes on which a container would be cut off from the others."""
     remedy = f"let UDP port {PORT} pass between the nodes"
     return tuple(f"the containers on {node} are not reached; {remedy}" for node in actual.unreached if actual.started)

@@ -6,7 +6,6 @@ import json
 import re
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, List, Tuple
 
 import yaml
 
@@ -46,7 +45,7 @@ CREATE ROLE "{replicator}" REPLICATION LOGIN PASSWORD E{password}
 ALONE = ("exit_on_error=on", "archive_mode=off", "synchronous_standby_names=", *QUIET)
 
 
-def choose_values(path: str) -> Dict[str, str]:
+def choose_values(path: str) -> dict[str, str]:
     """Return our role, and the file of the settings."""
     return {"role": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.yml"}
 
@@ -77,7 +76,7 @@ def _ask(old: OldServer, statements: str, host: Host) -> str:
     return done.out
 
 
-def _find_superuser(old: OldServer, host: Host) -> Tuple[str, str, str]:
+def _find_superuser(old: OldServer, host: Host) -> tuple[str, str, str]:
     """Return the superuser, its password, and the variables that say so. The image may set some that Compose does not show."""
     variables = dict(word.partition("=")[::2] for word in old.words)
 
@@ -115,7 +114,7 @@ def discard(config: Config, cluster: Cluster, host: Host) -> None:
     keys_of(wanted, actual.given).clear()
 
 
-def make_place(config: Config, host: Host) -> Tuple[Path, str]:
+def make_place(config: Config, host: Host) -> tuple[Path, str]:
     """The containers of ``finish`` work in the member's home."""
     own_folder(config.file(HOME), config.user)
     return place_copy(config, host)
@@ -155,7 +154,7 @@ def _prepare_copy(config: Config, image: Image, found: Survey, host: Host) -> No
         _run_in_copy(config, image, found, database, f"{unlogged.spell_writing(rows)}\n", host)
 
 
-def _run_in_copy(config: Config, image: Image, found: Survey, database: str, statements: str, host: Host) -> List[str]:
+def _run_in_copy(config: Config, image: Image, found: Survey, database: str, statements: str, host: Host) -> list[str]:
     """Return the values of the column `found`. The command's settings count too: the replay of an extension's WAL needs its library."""
     copy = config.file(COPY)
     commanded = yaml.safe_load(found.files[config.settings])["postgresql"]["parameters"]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 from dataclasses import replace
 from pathlib import Path
-from typing import List
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -54,7 +53,7 @@ def take(config: Config, cluster: Cluster, storage: Storage, host: Host, kind: s
     return saved(config, storage, host)[-1].name
 
 
-def saved(config: Config, storage: Storage, host: Host) -> List[Saved]:
+def saved(config: Config, storage: Storage, host: Host) -> list[Saved]:
     """The size is that of the database."""
     stanza = repository.Stanza(config, host)
     return [Saved(backup.label, backup.ended, stanza.sizes[backup.label]) for backup in stanza.backups]

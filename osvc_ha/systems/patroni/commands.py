@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -58,7 +57,7 @@ def choose(asked: options.Asked, first: str, yes: bool) -> None:
 )
 @shape.confirmed
 @options.of_system("patroni")
-def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], yes: bool) -> None:
+def import_(asked: options.Asked, directory: Path, config_file: Path | None, yes: bool) -> None:
     """Begin a new service with a copy of the database in DIRECTORY. This node leads first, and the others copy from it.
 
     \b

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.cluster import own_images
 from osvc_ha.cluster.types import full_path, short_name
@@ -65,10 +65,10 @@ class Config:
     )
     engine: str = own_images.declare_engine()
     uid: int = own_images.declare_uid()
-    run_args: Tuple[str, ...] = own_images.declare_run_args()
+    run_args: tuple[str, ...] = own_images.declare_run_args()
     role: str = keyword.text("PostgreSQL's superuser.", ACCOUNT, "a role", "postgres")
     password_file: str = keyword.file("A file (mode 0600) with the password of that role and of the one for replication.", required=True)
-    clients: Tuple[str, ...] = keyword.many(
+    clients: tuple[str, ...] = keyword.many(
         "Who may log in by password beside the cluster's nodes, as addresses of pg_hba.conf, separated by spaces.",
         shaped(CLIENT, "an address, such as samenet or 10.0.0.0/8"),
     )
@@ -76,7 +76,7 @@ class Config:
     settings: str = keyword.file("A YAML file in the form of patroni.yml, merged over ours and kept in force. The same on every node.")
     etcd: str = keyword.service("The service of etcd.", "<namespace>/svc/etcd", required=False)
     etcd_port: int = keyword.number("Its port for clients.", 2379, 1, 65535)
-    etcd_hosts: Tuple[Tuple[str, int], ...] = keyword.many(
+    etcd_hosts: tuple[tuple[str, int], ...] = keyword.many(
         "In place of that service: members of an etcd that runs elsewhere, as host:port, separated by spaces.", endpoint
     )
     etcd_ca: str = keyword.file("A PEM file with the CA of etcd. Empty: no TLS.")

@@ -6,7 +6,6 @@ import re
 import shutil
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine import extras
@@ -21,7 +20,7 @@ from osvc_ha.systems.patroni.config import Config
 NEEDED = ("patroni", "user", "launch", "password_file", "programs", "image", "engine", "uid")
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Return the first finding that needs a fix, else the version."""
     found = []
     for keywords in resources:

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.machine.logs import read_local_time
 from osvc_ha.plugins.drills import Drill
 from osvc_ha.plugins.table import ERRORS, open_table
 from osvc_ha.systems.patroni.config import LOG
 
 
-def _parse(line: str) -> Tuple[float, str]:
+def _parse(line: str) -> tuple[float, str]:
     return read_local_time(line), f"Patroni: {line.partition(': ')[2]}"
 
 

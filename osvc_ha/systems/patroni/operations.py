@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 import click
 
@@ -32,7 +32,7 @@ EMPTY = "empty"
 BEGIN = "begin"
 
 
-def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], part: Optional[str], **chosen: Any) -> Result:
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Path | None, part: str | None, **chosen: Any) -> Result:
     """Replace the database with the backup FILE. Stop the service first. Each node keeps its old data beside the new.
     With pgbackrest_config, the backup comes from that repository at the next start. Then move the data directory away on every node
     first. The cluster's keys in etcd are deleted.
@@ -50,7 +50,7 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     return _restore_from_file(config, cluster, host, yes, file, part)
 
 
-def _restore_from_file(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], part: str) -> Result:
+def _restore_from_file(config: Config, cluster: Cluster, host: Host, yes: bool, file: Path | None, part: str) -> Result:
     actual, wanted = with_etcd(config, cluster, host)
     _refuse_running(actual, wanted)
     aside = restoring.name_aside(config)
@@ -66,7 +66,7 @@ def _restore_from_file(config: Config, cluster: Cluster, host: Host, yes: bool, 
     return Result({}, [f"{wanted.local} {does}" + (f"; its data moves to {aside}" if actual.disk.filled else "")])
 
 
-def restore_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Optional[Path], **others: Any) -> Result:
+def restore_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Path | None, **others: Any) -> Result:
     """All nodes check before any node changes. A node that kept its data could be elected, and would undo the restore."""
     if config.pgbackrest_config:
         return on(cluster.local, yes)
@@ -86,8 +86,8 @@ def _restore_from_repository(
     cluster: Cluster,
     host: Host,
     yes: bool,
-    time: Optional[datetime],
-    timeline: Optional[int],
+    time: datetime | None,
+    timeline: int | None,
     stanza: str,
     take_over: bool,
     accept_gap: bool,
@@ -103,7 +103,7 @@ def _restore_from_repository(
     if yes:
         keys = keys_of(wanted, actual.given)
         keys.clear()
-        keys.put(RESTORE, time.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f+00") if time else "")
+        keys.put(RESTORE, time.astimezone(UTC).strftime("%Y-%m-%d %H:%M:%S.%f+00") if time else "")
         keys.put(SOURCE, json.dumps(source._asdict()))
         keys.put(HAS + wanted.local, Position().text)
         keys.put(FIRST, wanted.local)
@@ -119,7 +119,7 @@ def _restore_from_repository(
     return Result({"backup": source.label, "timeline": timeline, "gap": missing}, lines, "start the service")
 
 
-def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, programs: Optional[str], new_image: bool = False) -> Result:
+def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, programs: str | None, new_image: bool = False) -> Result:
     """--from brings the data to the major version of the keyword `programs`, by pg_upgrade. --new-image brings it to the image of the
     keyword `image`, by a dump. Stop the service first. The last leader upgrades, and the other nodes copy from it at their next start.
     The old data is kept beside the new.
@@ -151,7 +151,7 @@ def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, progra
     return Result({"from": before, "to": newer}, [what, f"the data of version {before} moves to {aside}"])
 
 
-def upgrade_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, programs: Optional[str], new_image: bool = False) -> Result:
+def upgrade_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, programs: str | None, new_image: bool = False) -> Result:
     """Every node refuses until the last leader has upgraded, so the one that does not refuse goes first."""
     scope = cluster.object(config.path).scope
     previews = {}
@@ -176,7 +176,7 @@ def _refuse_running(actual: Actual, wanted: Desired) -> None:
         raise UnsafePlan(f"Patroni runs on {' '.join(running) or wanted.local}; stop {wanted.config.path} on all nodes first")
 
 
-def with_etcd(config: Config, cluster: Cluster, host: Host) -> Tuple[Actual, Desired]:
+def with_etcd(config: Config, cluster: Cluster, host: Host) -> tuple[Actual, Desired]:
     """Read the state. HaError unless etcd answers, and has no other cluster under our scope."""
     actual = observe(config, cluster, host)
     wanted = desired(config, cluster, Verb.START)

@@ -9,7 +9,7 @@ import stat
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Dict, List
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -140,7 +140,7 @@ def _refuse_lost_wal(config: Config, session: Session) -> None:
         raise ApplyError(f"{config.path}: has written more WAL during the backup than wal_keep_mb={config.wal_keep_mb}; raise that keyword")
 
 
-def _list_segments(label: str, end: str, size: int) -> List[str]:
+def _list_segments(label: str, end: str, size: int) -> list[str]:
     """PostgreSQL ends the last file at the stop, so no later write is in it."""
     start = re.match(r"START WAL LOCATION: (\S+) \(file ([0-9A-F]{8})", label)
     if not start:
@@ -163,7 +163,7 @@ def _copy_wal(config: Config, segments: Sequence[str], size: int, layer: Path) -
         raise ApplyError(f"the WAL of {config.path} cannot be copied to {layer}: {error}; make room, and repeat the backup") from error
 
 
-def _collect_facts(config: Config, actual: Actual, found: Mapping[str, Any]) -> Dict[str, str]:
+def _collect_facts(config: Config, actual: Actual, found: Mapping[str, Any]) -> dict[str, str]:
     settings = actual.given.settings
     return {
         **{name: getattr(config, name) for name in ("role", "replicator", "user", "engine")},

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import signal
 from contextlib import suppress
-from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -43,7 +42,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     return Actual(pid, files, password, unfit, silent, no_server, _version(config, pid, host), in_force)
 
 
-def _version(config: Config, pid: int, host: Host) -> Tuple[int, ...]:
+def _version(config: Config, pid: int, host: Host) -> tuple[int, ...]:
     """After an upgrade of the package, the process is older than the program. It is never run with more rights than it has."""
     for program in (*([f"/proc/{pid}/exe"] if pid else ()), config.pgbouncer):
         with suppress(HaError):
@@ -65,7 +64,7 @@ def _silent(wanted: Desired, host: Host) -> str:
     return _ask(wanted, wanted.config.port, "pgbouncer", "SHOW VERSION", host)[1]
 
 
-def _ask(wanted: Desired, port: int, database: str, statement: str, host: Host) -> Tuple[str, str]:
+def _ask(wanted: Desired, port: int, database: str, statement: str, host: Host) -> tuple[str, str]:
     """Return the rows, and why there are none."""
     config = wanted.config
     try:

@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
@@ -34,7 +33,7 @@ class Config:
         "session",
         "auto",
     )
-    options: Tuple[str, ...] = keyword.many(
+    options: tuple[str, ...] = keyword.many(
         "More of PgBouncer's settings, as NAME=VALUE separated by spaces, such as `default_pool_size=50`. They win over ours.",
         keyword.shaped(re.compile(r"[a-z_]+=\S*\Z"), "NAME=VALUE"),
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
@@ -51,7 +50,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("pgbouncer", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the warnings. A database that is down is its own service's trouble, so here it is a warning only."""
     behind = actual.no_server and f"PostgreSQL does not answer at server_port={desired.config.server_port}: {actual.no_server}"
     found = (actual.unfit, behind, _unprepared(actual, desired.config), *_not_in_force(actual, desired.config))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Dict, Tuple
 
 from osvc_ha.planner.types import Verb
 
@@ -35,7 +34,7 @@ class Actual:
     unfit: str = ""
     silent: str = ""
     no_server: str = ""
-    version: Tuple[int, ...] = ()
+    version: tuple[int, ...] = ()
     in_force: Mapping[str, str] = field(default_factory=dict, repr=False)
 
 
@@ -48,9 +47,9 @@ class Desired:
     address: str
 
 
-def pooling(version: Tuple[int, ...], config: Config) -> Dict[str, object]:
+def pooling(version: tuple[int, ...], config: Config) -> dict[str, object]:
     """Return the settings that depend on the version, and the keyword `options` over them."""
-    found: Dict[str, object] = {"pool_mode": "session" if config.pool_mode == "session" else "transaction", PREPARED: 200}
+    found: dict[str, object] = {"pool_mode": "session" if config.pool_mode == "session" else "transaction", PREPARED: 200}
     if config.pool_mode == "auto" and version < PREPARES:
         # Each client then holds a server. With the default of 20, the next client would wait although PostgreSQL has room.
         found.update(pool_mode="session", default_pool_size=100)
@@ -59,7 +58,7 @@ def pooling(version: Tuple[int, ...], config: Config) -> Dict[str, object]:
     return {name: value for name, value in found.items() if name != PREPARED or version >= PREPARES}
 
 
-def files(actual: Actual, desired: Desired) -> Dict[str, str]:
+def files(actual: Actual, desired: Desired) -> dict[str, str]:
     """Map each name to text."""
     config = desired.config
     settings = {

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
@@ -36,7 +35,7 @@ class Config:
         "The mount point of that volume: nothing is started, made or removed unless it is mounted. Empty: not checked."
     )
     port: int = keyword.number("The port, and the name of the socket.", 5432, 1, 65535)
-    listen: Tuple[str, ...] = keyword.many("Addresses to listen on, separated by commas; * for all.", _listen, "*", ",")
+    listen: tuple[str, ...] = keyword.many("Addresses to listen on, separated by commas; * for all.", _listen, "*", ",")
     socket_dir: str = keyword.folder("Where its socket is.", "/var/run/postgresql")
     user: str = keyword.account("The account that owns the data and runs the server, with the same uid on every node.", "postgres")
     role: str = keyword.text(
@@ -60,7 +59,7 @@ class Config:
         "a locale, such as C.UTF-8",
         "C.UTF-8",
     )
-    clients: Tuple[str, ...] = keyword.many(
+    clients: tuple[str, ...] = keyword.many(
         "For provisioning: who may log in by password, as addresses of pg_hba.conf, separated by spaces.",
         shaped(CLIENT, "addresses, such as samenet or 10.0.0.0/8"),
         "samenet",

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from datetime import datetime
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.plugins.drills import Drill
 from osvc_ha.plugins.table import ERRORS, open_table
 
 
-def _parse(line: str) -> Tuple[float, str]:
+def _parse(line: str) -> tuple[float, str]:
     day, time, zone, text = line.split(" ", 3)
     at = datetime.fromisoformat(f"{day}T{time}{'+00:00' if zone in ('UTC', 'GMT') else ''}")
     return at.timestamp(), f"PostgreSQL: {text.partition(':  ')[2]}"

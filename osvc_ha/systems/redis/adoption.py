@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, List
 
 from redis import AuthenticationError, RedisError, ResponseError
 
@@ -37,7 +36,7 @@ MOST_FILES = 16
 HEAD = "# The modules, settings and users of the container that this store has replaced. A node reads this for its first redis.conf.\n"
 
 
-def choose_values(path: str) -> Dict[str, str]:
+def choose_values(path: str) -> dict[str, str]:
     """Return our user, and the file of the settings."""
     return {"server_username": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.conf"}
 
@@ -77,7 +76,7 @@ def _refuse(obstacles: Iterator[str]) -> None:
 
 def _log_in(old: OldServer, host: Host) -> Session:
     """Return a session that may read the settings. The server has overwritten its command line, so the container's is searched."""
-    files: Dict[str, str] = {}
+    files: dict[str, str] = {}
     for _ in range(MOST_FILES):
         if name := next(
             (name for name in old_server.list_files((*old.words, "\n".join(old.words), *files.values())) if name not in files), ""
@@ -109,7 +108,7 @@ def _ask(session: Session) -> Told:
     )
 
 
-def _ask_scratch(config: Config, directives: List[str], host: Host) -> Told:
+def _ask_scratch(config: Config, directives: list[str], host: Host) -> Told:
     with scratch.folder(host) as folder:
         try:
             with run_server(config, directives, folder, "", host), closing(Session(Peer(str(folder / SOCKET), 0), SECONDS)) as session:
@@ -135,7 +134,7 @@ def flush(old: OldServer, host: Host) -> None:
     """Have a server without an append-only file save its dump. It may save none at its stop, or be killed while it does."""
     with closing(_log_in(old, host)) as session:
 
-        def read_state() -> Dict[str, str]:
+        def read_state() -> dict[str, str]:
             return dict(parse_info(session.call("INFO", "persistence")))
 
         def await_saving() -> None:
@@ -159,7 +158,7 @@ def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     keep_copy(config, server_directory(config), host)
 
 
-def list_folders(config: Config) -> List[Path]:
+def list_folders(config: Config) -> list[Path]:
     """A Sentinel that remembers a master would make the adopted data a replica."""
     return [server_directory(config), sentinel_directory(config)]
 

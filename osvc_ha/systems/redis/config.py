@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Optional, Tuple
 
 from osvc_ha.cluster import own_images
 from osvc_ha.cluster.our_resources import DOWN_AFTER, LONGEST_DOWN_AFTER, REDIS_PORT
@@ -64,9 +63,9 @@ class Config:
     )
     engine: str = own_images.declare_engine()
     uid: int = own_images.declare_uid()
-    run_args: Tuple[str, ...] = own_images.declare_run_args()
+    run_args: tuple[str, ...] = own_images.declare_run_args()
     settings: str = keyword.file("A file with directives, modules and users for the first redis.conf of each node.")
-    min_replicas: Optional[int] = keyword.number_or_auto(
+    min_replicas: int | None = keyword.number_or_auto(
         "How many replicas must be in sync for a write to be taken; auto: 1 from 3 nodes on.", 0, 100, name="min_replicas_to_write"
     )
     min_replicas_max_lag: int = keyword.number("Seconds after which a silent replica no longer counts as in sync.", 3, 1, 3600, unit="s")
@@ -93,7 +92,7 @@ class Config:
     failover_timeout: int = keyword.number(
         "Milliseconds; Sentinel retries a failed failover after twice this.", 10000, 1000, 3_600_000, unit="ms"
     )
-    quorum: Optional[int] = keyword.number_or_auto("How many Sentinels must agree that the master is down; auto: a majority.", 1, 100)
+    quorum: int | None = keyword.number_or_auto("How many Sentinels must agree that the master is down; auto: a majority.", 1, 100)
     grace: float = keyword.seconds("Seconds a replica or Sentinel has to be gone before it is forgotten.", 300, 1, 31_536_000)
     ready_timeout: float = keyword.seconds("Seconds start waits until a failover would work.", 60, 1, 86_400)
     handover_timeout: float = keyword.seconds(
@@ -101,7 +100,7 @@ class Config:
     )
     allow_stop_without_handover: bool = keyword.flag("true: stop a master even if no replica can take over.")
     coordinated: bool = keyword.flag("true: hand over by Valkey 9's SENTINEL FAILOVER ... COORDINATED instead of our own pause and drain.")
-    haproxy_sockets: Tuple[str, ...] = keyword.files(
+    haproxy_sockets: tuple[str, ...] = keyword.files(
         "Runtime sockets of the HAProxies on this node, separated by spaces; told of a handover at once.", name="haproxy_socket"
     )
 
@@ -128,7 +127,7 @@ class Config:
         return min(0.5 * self.handover_timeout, max(2.5, 0.5 * self.down_after / 1000))
 
     @property
-    def tls_files(self) -> Optional[Tls]:
+    def tls_files(self) -> Tls | None:
         """The files that the keywords name; None without TLS."""
         return Tls(self.tls_ca, self.tls_cert, self.tls_key) if self.tls else None
 

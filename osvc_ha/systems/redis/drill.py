@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.values import joined
@@ -18,7 +17,7 @@ def _open(config: Config, address: str, port: int, seconds: float, host: Host) -
     return RedisList(server_peer(config, joined(address, port), host), seconds)
 
 
-def _parse(line: str) -> Tuple[float, str]:
+def _parse(line: str) -> tuple[float, str]:
     _, *when, _, text = line.split(" ", 6)
     return datetime.strptime(" ".join(when), "%d %b %Y %H:%M:%S.%f").timestamp(), f"Sentinel: {text.partition(' @')[0]}"
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Dict, List
 
 from osvc_ha.agents.siblings import list_resources, read_keywords
 from osvc_ha.cluster.listeners import RedisGroup
@@ -22,7 +21,7 @@ from osvc_ha.systems.redis.config import Config
 Evaluated = Callable[[str, str], Mapping[str, str]]
 
 
-def list_groups(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: Host) -> List[Group]:
+def list_groups(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: Host) -> list[Group]:
     """Return each group behind a listener. Without a redis resource for it on this node, the listener's labels have the logins.
 
     ObserveError when a file of ``credentials`` that a label names cannot be read.
@@ -34,12 +33,12 @@ def list_groups(cluster: Cluster, evaluated: Evaluated, credentials: Path, host:
     ]
 
 
-def read_own_keywords(cluster: Cluster, evaluated: Evaluated) -> Dict[str, Config]:
+def read_own_keywords(cluster: Cluster, evaluated: Evaluated) -> dict[str, Config]:
     """Map HAProxy's id of a group to the keywords of its redis resource, for the services with this node in their scope.
 
     A resource with a mistake, or one that cannot be evaluated, is left out.
     """
-    found: Dict[str, Config] = {}
+    found: dict[str, Config] = {}
     system = load_system("redis")
     for path, service in cluster.objects_here().items():
         for rid in (rid for rid, name in list_resources(service.config).items() if name == system.name):

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Optional
 
 import click
 
@@ -21,7 +20,7 @@ from .config import Config
 from .plan.stop import switchover
 
 
-def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], empty: bool) -> Result:
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Path | None, empty: bool) -> Result:
     """Replace all Redis data with the backup FILE. Stop the service first. The old data is kept beside the new."""
     local = cluster.local
     if empty == bool(file):
@@ -35,7 +34,7 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
         raise UnsafePlan(f"{folder}/redis.conf has its data in another directory; restore by hand (docs/systems/redis.md)")
     if file:
         backups.refuse_unfit(existing(file))
-    aside = Path(config.directory, f"before-restore-{datetime.now(timezone.utc):%Y%m%dT%H%M%S}Z")
+    aside = Path(config.directory, f"before-restore-{datetime.now(UTC):%Y%m%dT%H%M%S}Z")
     lines = [f"{local} gets the keys of {file} ({file.stat().st_size} bytes)" if file else f"{local} becomes empty"]
     lines += [f"its data moves to {aside}"] if actual.disk.has_data else []
     if yes:
@@ -43,7 +42,7 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     return Result({}, lines, "after the last node, start the service")
 
 
-def restore_group(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Optional[Path], empty: bool) -> Result:
+def restore_group(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Path | None, empty: bool) -> Result:
     """The first node becomes the master of a new group, so it gets the file. All nodes check before any node changes."""
     if empty:
         return on(cluster.local, yes)

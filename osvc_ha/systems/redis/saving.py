@@ -7,7 +7,6 @@ import stat
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import List, Tuple
 
 from redis import RedisError
 
@@ -111,11 +110,11 @@ def _has_ended(began: Info, now: Info) -> bool:
     return now["rdb_bgsave_in_progress"] == "0" or _count_saves(now) != _count_saves(began)
 
 
-def _name_history(info: Info) -> Tuple[str, str]:
+def _name_history(info: Info) -> tuple[str, str]:
     return info["run_id"], info["role"]
 
 
-def _mark_file(file: Path) -> Tuple[int, ...]:
+def _mark_file(file: Path) -> tuple[int, ...]:
     """The server gives each dump a new file."""
     return (facts.st_ino, facts.st_mtime_ns) if file.exists() and (facts := file.stat()) else ()
 
@@ -137,7 +136,7 @@ def release_data(image: str, folder: Path, facts: Facts, parts: Sequence[str], h
             return count_keys(home, host)
 
 
-def _arrange_files(folder: Path, facts: Facts, parts: Sequence[str]) -> List[str]:
+def _arrange_files(folder: Path, facts: Facts, parts: Sequence[str]) -> list[str]:
     """Give the dump the form that the old server loads, and return the directives for it. Without parts, it gets both forms."""
     dump = facts.get("dbfilename", DUMP)
     appended = facts.get("appendfilename", DEFAULTS["appendfilename"])

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -92,7 +92,7 @@ def _awaited(config: Config, step: Step, host: Host) -> str:
     return text
 
 
-def _sources(config: Config, cluster: Cluster) -> Iterator[Tuple[str, str]]:
+def _sources(config: Config, cluster: Cluster) -> Iterator[tuple[str, str]]:
     """Yield each node with the address from which the kernel connects to it. No packet is sent for that."""
     for node, address in addresses_of(cluster)[0].items():
         if is_address(address):
@@ -107,7 +107,7 @@ def _is_settled(path: Path, host: Host) -> bool:
     return True
 
 
-def _version(config: Config, host: Host) -> Optional[Version]:
+def _version(config: Config, host: Host) -> Version | None:
     """Return None when Traefik's API does not answer, or answers something else."""
     found = _ask(config, "/api/version", host) if config.api else None
     with suppress(ConfigError):
@@ -120,19 +120,19 @@ def _loaded(config: Config, host: Host) -> str:
     return next((digest_of(_name(middleware)) for middleware in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
 
 
-def _checked(config: Config, host: Host, prefix: str) -> Iterator[Tuple[str, bool]]:
+def _checked(config: Config, host: Host, prefix: str) -> Iterator[tuple[str, bool]]:
     """Yield the nodes of the services whose names begin so, and whether each has passed its check."""
     for service in _listed(config, host, f"http/services?search={prefix}&per_page=1000"):
-        status: Dict[str, str] = service.get("serverStatus") or {}
+        status: dict[str, str] = service.get("serverStatus") or {}
         if status:
             yield _name(service)[len(prefix) :], "UP" in status.values()
 
 
-def _name(entry: Dict[str, Any]) -> str:
+def _name(entry: dict[str, Any]) -> str:
     return str(entry.get("name", "")).partition("@")[0]
 
 
-def _listed(config: Config, host: Host, what: str) -> List[Dict[str, Any]]:
+def _listed(config: Config, host: Host, what: str) -> list[dict[str, Any]]:
     found = _ask(config, f"/api/{what}", host)
     return [item for item in found if isinstance(item, dict)] if isinstance(found, list) else []
 

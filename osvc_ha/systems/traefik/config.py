@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.cluster.conventions import OLDEST_TRAEFIK
 from osvc_ha.cluster.types import full_path
@@ -25,7 +24,7 @@ NONE = "none"
 AUTO_VERSION = (0, 0)
 HOP = "hop"
 
-Version = Tuple[int, ...]
+Version = tuple[int, ...]
 
 
 def version_of(text: str) -> Version:
@@ -83,7 +82,7 @@ class Config:
         _api,
         "127.0.0.1:8080",
     )
-    version: Tuple[int, ...] = keyword.value(
+    version: tuple[int, ...] = keyword.value(
         "Traefik's version, such as 3.7.6, which decides what the file may say. auto: as the API says. Needed where api is none.",
         _version,
         AUTO,
@@ -101,7 +100,7 @@ class Config:
         host,
         "127.0.0.1",
     )
-    neutral: Tuple[str, ...] = keyword.many(
+    neutral: tuple[str, ...] = keyword.many(
         "Middlewares that ignore the client's address although osvc_ha cannot tell, such as a plugin, as `name@provider` separated by "
         "spaces. Requests for their routers are passed on like those without a guard.",
         keyword.shaped(MIDDLEWARE, "a middleware with its provider, such as zip@file"),

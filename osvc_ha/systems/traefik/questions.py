@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 from contextlib import suppress
-from typing import Tuple
 
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object
@@ -35,7 +34,7 @@ def list_questions(cluster: Cluster, paths: Collection[str], planned: PlannedPor
             yield from _ask_route(route, points, cluster.objects[path], cluster, through)
 
 
-def _find_traefiks(cluster: Cluster) -> Iterator[Tuple[str, Config]]:
+def _find_traefiks(cluster: Cluster) -> Iterator[tuple[str, Config]]:
     """Yield each service with the routes of a Traefik, and their keywords. The resource's own status reports a wrong one."""
     for path, service in sorted(cluster.objects.items()):
         if tuple(values_of(service, "traefik", "domain")):

@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.conventions import TRAEFIK_OPTION
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT
@@ -19,7 +18,7 @@ ENTRY_POINT = re.compile(r"\w[\w-]*\Z", re.ASCII)
 WORD = re.compile(r"[A-Za-z0-9][\w.-]*\Z")
 
 
-def _option(written: str) -> Tuple[str, str]:
+def _option(written: str) -> tuple[str, str]:
     found = TRAEFIK_OPTION.match(written)
     if not found:
         raise ConfigError(f"{written} is not NAME=VALUE, such as log.level=INFO")
@@ -50,7 +49,7 @@ class Config:
         lambda written: joined(*endpoint(written)),
         "127.0.0.1:8079",
     )
-    trusted: Tuple[str, ...] = keyword.many(
+    trusted: tuple[str, ...] = keyword.many(
         "Networks whose X-Forwarded-For is believed, separated by spaces: proxies in front. The nodes' addresses always are.", network
     )
     read_timeout: int = keyword.number(
@@ -72,7 +71,7 @@ class Config:
     )
     acme_server: str = keyword.text("The URL of the CA's directory. Empty: Let's Encrypt.", re.compile(r"https://\S+\Z"), "an https URL")
     environment_file: str = keyword.file("A file of mode 0600 with NAME=VALUE lines for Traefik: the DNS provider's credentials.")
-    options: Tuple[Tuple[str, str], ...] = keyword.many(
+    options: tuple[tuple[str, str], ...] = keyword.many(
         "More of Traefik's static settings, as NAME=VALUE separated by spaces, such as `log.level=INFO`. They win over ours. "
         "In a list of `trustedIPs`, `nodes` stands for the nodes' addresses.",
         _option,
@@ -80,7 +79,7 @@ class Config:
     ready_timeout: float = keyword.seconds("Seconds that Traefik may take to answer after its start.", 30, 1, 3600)
 
     @property
-    def tls_files(self) -> Optional[Tls]:
+    def tls_files(self) -> Tls | None:
         """The files that the keywords name; None where Traefik gets its certificate by ACME."""
         return Tls(cert=self.tls_cert, key=self.tls_key) if self.tls_cert else None
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Optional
 
 from osvc_ha.cluster.traefik_versions import describe_refusal, name_remedy
 from osvc_ha.host import Host
@@ -17,7 +16,7 @@ from .config import parse
 NEEDED = ("api", "directory", "engine")
 
 
-def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Finding | None:
     """Return the first finding that needs a fix, else the version."""
     found = []
     for keywords in resources:

@@ -15,7 +15,6 @@ Theory.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.addresses import is_address
 from osvc_ha.cluster.traefik_versions import describe_refusal, name_remedy
@@ -84,7 +83,7 @@ def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
             yield Step("await", "traefik", f"Traefik does not answer at {desired.config.api}")
 
 
-def _wanted(actual: Actual, desired: Desired) -> Dict[str, str]:
+def _wanted(actual: Actual, desired: Desired) -> dict[str, str]:
     return {SETTINGS: desired.settings, **{name: given.text for name, given in actual.given.items() if not given.trouble}}
 
 
@@ -135,7 +134,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("traefikd", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what is wrong with a Traefik that runs."""
     config = desired.config
     if not actual.pid or not desired.settings:

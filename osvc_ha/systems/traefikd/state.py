@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_LOGIN_FILE, TRAEFIK_LOGIN_LINE, TRAEFIK_NODES, TRAEFIK_TLS
 from osvc_ha.planner.types import Verb
@@ -60,7 +60,7 @@ class AcmeStorage(NamedTuple):
     origin: str
     settled: bool
     has_staging: bool
-    names: Tuple[str, ...]
+    names: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -78,10 +78,10 @@ class Actual:
     files: Mapping[str, str] = field(default_factory=dict, repr=False)
     given: Mapping[str, Given] = field(default_factory=dict, repr=False)
     engine: bool = True
-    unissued: Optional[float] = None
+    unissued: float | None = None
     now: float = 0.0
-    stores: Tuple[AcmeStorage, ...] = ()
-    refused: Optional[str] = None
+    stores: tuple[AcmeStorage, ...] = ()
+    refused: str | None = None
 
 
 @dataclass(frozen=True)
@@ -103,7 +103,7 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
     """Return Traefik's static configuration on one node. addresses: those of all nodes."""
     names = (config.domain, f"{local.partition('.')[0]}.{config.domain}")
     secure = f"entryPoints.{config.entry_point}"
-    flat: Dict[str, Any] = {
+    flat: dict[str, Any] = {
         "global.checkNewVersion": False,
         "global.sendAnonymousUsage": False,
         "api": {},
@@ -148,7 +148,7 @@ def _expand(name: str, value: str, addresses: Sequence[str]) -> Any:
     return value
 
 
-def _entry_points(config: Config) -> List[str]:
+def _entry_points(config: Config) -> list[str]:
     """Those at which other nodes hand over clients: ours for HTTPS, and each for TCP that the options add."""
     added = (found[1] for name, value in config.options if (found := ADDRESS.match(name)) and not value.endswith("/udp"))
     return [config.entry_point, *(name for name in added if name.lower() not in (config.entry_point.lower(), "web", "traefik"))]
@@ -191,11 +191,11 @@ def name_log(config: Config) -> str:
     return str(config.file(LOG)) if config.launch else "the container's log"
 
 
-def parse_document(text: str) -> Dict[str, Any]:
+def parse_document(text: str) -> dict[str, Any]:
     """Parse one of our files, or ACME's store. A damaged one counts as empty."""
     try:
         document = json.loads(text.removeprefix(MARK))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}
 
@@ -208,13 +208,13 @@ def parse_resolvers(settings: str) -> Iterator[Resolver]:
             yield Resolver(name, str(acme.get("caserver") or LETS_ENCRYPT), str(acme.get("storage") or STORE))
 
 
-def _lower_keys(section: Any) -> Dict[str, Any]:
+def _lower_keys(section: Any) -> dict[str, Any]:
     return {key.lower(): value for key, value in section.items()} if isinstance(section, dict) else {}
 
 
-def _nested(pairs: Sequence[Tuple[str, Any]]) -> Dict[str, Any]:
+def _nested(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
     """``a.b=c`` -> {a: {b: c}}. Traefik reads names in any case, so a later one replaces an earlier one in any case."""
-    root: Dict[str, Any] = {}
+    root: dict[str, Any] = {}
     for name, value in pairs:
         parent = {"": root}
         key = ""
@@ -231,7 +231,7 @@ def _listed(value: Any) -> Any:
     """``{"a[0]": x, "a[1]": y}`` -> {a: [x, y]}, at every level."""
     if not isinstance(value, dict):
         return value
-    found: Dict[str, Any] = {}
+    found: dict[str, Any] = {}
     for key, member in value.items():
         if key.endswith("]"):
             name = next((known for known in found if known.lower() == key.partition("[")[0].lower()), key.partition("[")[0])

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
@@ -59,7 +59,7 @@ class Kind(Enum):
         return {Kind.GLUSTERFS: "fuse.glusterfs", Kind.CEPH_FUSE: "fuse.ceph-fuse", Kind.LOCAL: ""}.get(self, self.value)
 
 
-DEVICES: Mapping[Kind, Tuple[re.Pattern[str], str]] = {
+DEVICES: Mapping[Kind, tuple[re.Pattern[str], str]] = {
     Kind.EXT4: (BLOCK, "a block device, such as /dev/drbd0, or UUID=… or LABEL=…"),
     Kind.XFS: (BLOCK, "a block device, such as /dev/drbd0, or UUID=… or LABEL=…"),
     Kind.GLUSTERFS: (GLUSTER, "a volume, such as n1:/v0, or a volfile, such as /etc/glusterfs/v0.vol"),
@@ -109,7 +109,7 @@ class Config:
         required=True,
     )
     mount: str = keyword.file("Where: a directory of its own, made when there is none; no symbolic link.", required=True)
-    options: Tuple[str, ...] = keyword.many(
+    options: tuple[str, ...] = keyword.many(
         "Mount options, separated by commas. With ro, it is read only.",
         shaped(OPTION, "mount options separated by commas, without spaces"),
         by=",",
@@ -126,7 +126,7 @@ class Config:
         "true: provisioning makes the filesystem on a device that holds nothing. One that holds something is refused."
     )
     allow_not_empty: bool = keyword.flag("true: mount over a directory that has something in it, which is then hidden.")
-    backup_servers: Tuple[str, ...] = keyword.many(
+    backup_servers: tuple[str, ...] = keyword.many(
         "glusterfs: servers to ask for the volume when the first does not answer, separated by spaces.",
         shaped(SERVER, "names or addresses separated by spaces"),
     )
@@ -196,7 +196,7 @@ class Config:
         return self.folder.split("/")[1] if self.kind is Kind.GLUSTERFS and ":/" in self.device else ""
 
     @property
-    def servers(self) -> Tuple[str, ...]:
+    def servers(self) -> tuple[str, ...]:
         """Gluster's, the first one first."""
         return (self.device.rpartition(":/")[0], *self.backup_servers) if self.volume else ()
 

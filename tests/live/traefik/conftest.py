@@ -16,7 +16,7 @@ import subprocess
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -128,7 +128,7 @@ class Door:
         return status(SYSTEM, self.config, self.lab.cluster(self.node), self.host)
 
     def ask(
-        self, name: str, path: str = "/cgi-bin/who", method: str = "GET", body: Optional[bytes] = None, client: str = CLIENT, **headers: str
+        self, name: str, path: str = "/cgi-bin/who", method: str = "GET", body: bytes | None = None, client: str = CLIENT, **headers: str
     ) -> Answer:
         """A request to this node for a name. client: its address. The header Host may be another name."""
         context = ssl.create_default_context(cafile=str(self.lab.certificate))
@@ -158,7 +158,7 @@ class Lab:
         nodes = {name: Node(name, True, labels={"osvc_ha_address": address}) for name, address in self.addresses.items()}
         return Cluster("id", "lab", local, nodes, dict(self.objects))
 
-    def service(self, name: str, up: Sequence[str], env: Optional[dict[str, str]] = None, **labels: str) -> None:
+    def service(self, name: str, up: Sequence[str], env: dict[str, str] | None = None, **labels: str) -> None:
         """A service whose container has these labels, on the nodes where OpenSVC runs it. Without labels it is only exposed.
 
         env: the labels of a service that is no container.

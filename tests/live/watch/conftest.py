@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Iterator
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 
@@ -76,7 +76,7 @@ class Node:
         """How often it has looked and read a cluster."""
         return self.said().count(" objects in ")
 
-    def state(self, node: str, service: str = "web") -> Optional[str]:
+    def state(self, node: str, service: str = "web") -> str | None:
         """The admin state of a server in the running HAProxy: 0 ready, 1 maint; None when it is not there."""
         try:
             table = self.host.exchange(str(self.runtime / "haproxy.sock"), "show servers state\n")

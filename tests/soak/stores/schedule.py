@@ -1,7 +1,7 @@
 """A schedule of faults: drawn from a seed, written as words, and shrunk. Pure."""
 
 import random
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 # Kind -> the longest that it lasts, in seconds. Heartbeats time out after 6 (agent 2.1: 15), and Patroni's key after 20.
 KINDS = {"move": 0, "kill": 0, "haproxy": 0, "follower": 0, "daemon": 8, "slow": 8, "link": 12, "pause": 24, "partition": 24, "power": 24}
@@ -21,7 +21,7 @@ class Fault(NamedTuple):
     victim: str
     seconds: int
     gap: int = 0
-    then: Optional["Fault"] = None
+    then: Fault | None = None
 
     def __str__(self):
         own = f"{self.kind}:{self.victim}:{self.seconds}"

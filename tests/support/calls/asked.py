@@ -6,7 +6,7 @@ import os
 import subprocess
 import time
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import output
@@ -18,7 +18,7 @@ from osvc_ha.planner import errors
 class Parcel(NamedTuple):
     text: str
     file: Path
-    sizes: Dict[int, Optional[float]]
+    sizes: dict[int, float | None]
 
 
 class Special(errors.UnsafePlan):
@@ -28,7 +28,7 @@ class Special(errors.UnsafePlan):
 
 
 @answerable
-def echo(host: Host, parcel: Parcel, times: int = 1) -> List[Parcel]:
+def echo(host: Host, parcel: Parcel, times: int = 1) -> list[Parcel]:
     print("a line without an end", end="", flush=True)
     return [parcel] * times
 
@@ -39,7 +39,7 @@ def name_node(host: Host) -> str:
 
 
 @answerable
-def list_variables(host: Host) -> List[str]:
+def list_variables(host: Host) -> list[str]:
     return sorted(os.environ)
 
 

@@ -14,7 +14,6 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Tuple
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 PAGE = (DOCS / "start.md").read_text(encoding="utf-8")
@@ -27,19 +26,19 @@ class Block:
     """What is pasted together. file: where it goes, if it is no commands. why_not: the reason that they cannot be run here, or ""."""
 
     section: str
-    nodes: Tuple[str, ...]
+    nodes: tuple[str, ...]
     agent: str
     file: str
     why_not: str
     text: str
 
     @property
-    def commands(self) -> Tuple[str, ...]:
+    def commands(self) -> tuple[str, ...]:
         """One for each prompt."""
         return () if self.file else tuple(self.text.replace("\\\n", " ").splitlines())
 
 
-def blocks(version: str) -> Tuple[Block, ...]:
+def blocks(version: str) -> tuple[Block, ...]:
     """Those that somebody with this agent pastes. What is for one agent alone stands in that agent's own section."""
     options, found = "", []
     for block in _all(PAGE):
@@ -54,7 +53,7 @@ def blocks(version: str) -> Tuple[Block, ...]:
     return tuple(replace(next(own), section=one.section) if one.agent else one for one in others)
 
 
-def page(name: str, version: str) -> Tuple[Block, ...]:
+def page(name: str, version: str) -> tuple[Block, ...]:
     """Those of another page, where the blocks of both agents stand side by side."""
     return tuple(one for one in _all((DOCS / f"{name}.md").read_text(encoding="utf-8")) if one.agent in ("", version))
 

@@ -6,7 +6,7 @@ import json
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.admin.drill.ledger import Summary, summarise
 from osvc_ha.host import Host
@@ -28,7 +28,7 @@ class OutsideRun(Run):
         self._machines = machines
 
     def start(
-        self, name: str, argv: Sequence[str], *, env: Optional[Mapping[str, str]] = None, pidfile: Optional[Path] = None, held: bool = False
+        self, name: str, argv: Sequence[str], *, env: Mapping[str, str] | None = None, pidfile: Path | None = None, held: bool = False
     ) -> Process:
         """As in any run."""
         return super().start(name, self._machines.outside(argv), env=env, pidfile=pidfile, held=held)

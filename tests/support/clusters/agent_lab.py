@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents.om_calls import is_queued, reason_of
@@ -114,10 +114,10 @@ class Blueprint:
     labelled: has each node its address as label ``osvc_ha_address``?
     """
 
-    nodes: Tuple[str, ...] = ("n1", "n2", "n3")
-    spare: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ("n1", "n2", "n3")
+    spare: tuple[str, ...] = ()
     objects: Mapping[str, str] = field(default_factory=dict)
-    placed: Mapping[str, Tuple[str, ...]] = field(default_factory=dict)
+    placed: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     labelled: bool = False
 
 

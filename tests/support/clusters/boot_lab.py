@@ -12,7 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Completed
@@ -100,7 +100,7 @@ class BootLab(HaLab):
 
     python = "/opt/osvc-ha/bin/python"
 
-    def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0, release: Optional[str] = None) -> None:
+    def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0, release: str | None = None) -> None:
         self._begin(agent, NODES)
         self._release = release
         count, image = len(NODES) + 1, boot_image.image(debian)
@@ -132,6 +132,7 @@ class BootLab(HaLab):
         if self._release is None:
             self.update_clone(name)
             return
+        self.shell(name, f"rm -r {boot_image.VIRTUALENV} && mv {boot_image.DEBIANS_VIRTUALENV} {boot_image.VIRTUALENV}")
         clone = self.file(name, CLONE)
         clone.mkdir()
         released.unpack(".", clone, self._release)
@@ -277,6 +278,8 @@ class BootLab(HaLab):
         def run(name: str) -> str:
             if command.startswith("apt-get "):
                 return self.install_packages(name, *packages_in(command))
+            if self._release and command.startswith("python3.15 -m venv") and block.section == "2. osvc_ha":
+                return self.shell(name, command.replace("python3.15", "python3"))
             if command.endswith("set hello world"):
                 # The page says to repeat it.
                 self.wait("the first write", lambda: self._try_first_write(name, command))

@@ -50,7 +50,7 @@ def follow(path: str, node: str, count: str) -> None:
         at = time.time()
         try:
             found = feed.Feed(HOST).read().object(path).instances.get(node)
-        except (HaError, KeyError):
+        except HaError, KeyError:
             return
         # A daemon that has just started does not know yet.
         if found is not None and last[-1:] != [found.avail]:

@@ -57,7 +57,7 @@ def carry_out(lab: BootLab, words: list[str]) -> tuple[int, str]:
     try:
         method = functools.reduce(getattr, words[0].split("."), lab)
         inspect.signature(method).bind(*words[1:])
-    except (AttributeError, IndexError, TypeError):
+    except AttributeError, IndexError, TypeError:
         return 2, f"{shlex.join(words)}: no such order; there are {ORDERS}"
     if words[1:] and words[1] not in lab.machines.names:
         return 2, f"{words[1]}: no such node; there are {', '.join(lab.machines.names)}"

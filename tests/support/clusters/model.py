@@ -10,7 +10,7 @@ import random
 from collections import deque
 from functools import cache
 from itertools import combinations
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.cluster import fencing, majority
 from osvc_ha.cluster.fencing import BLIND_SECONDS, Duty, Fate
@@ -51,7 +51,7 @@ class Machine(NamedTuple):
     """One node. daemon: idle, rejoin, or None. known: by peer, its last heartbeat and that one's age. waited: in the rejoin, or ready."""
 
     name: str
-    daemon: Optional[str] = "idle"
+    daemon: str | None = "idle"
     is_announced: bool = False
     known: tuple = ()
     waited: int = 0

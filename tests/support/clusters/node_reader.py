@@ -10,7 +10,7 @@ import json
 import select
 import subprocess
 import threading
-from typing import Any, Optional
+from typing import Any
 
 from tests.support.nodes.namespaces import Machines
 
@@ -47,7 +47,7 @@ class NodeReader:
 
     def __init__(self, machines: Machines, name: str, python: str) -> None:
         self._machines, self._name, self._python = machines, name, python
-        self._process: Optional[subprocess.Popen[bytes]] = None
+        self._process: subprocess.Popen[bytes] | None = None
         self._lock = threading.Lock()
 
     def read_snapshot(self) -> dict[str, Any]:

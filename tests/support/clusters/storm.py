@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import cycle
 from pathlib import Path
 from typing import Any
@@ -137,7 +137,7 @@ def _say_to_2(socket: Path, name: str, path: str, status: Status) -> None:
 def _say_to_3(socket: Path, name: str, path: str, status: Status) -> None:
     (item,) = rest.get(Host(), socket, f"/api/instance?path={path}&node={name}")["items"]
     told: dict[str, Any] = item["data"]["status"]
-    told.update(avail=status.value, overall=status.value, updated_at=datetime.now(timezone.utc).isoformat())
+    told.update(avail=status.value, overall=status.value, updated_at=datetime.now(UTC).isoformat())
     told["resources"]["app#1"]["status"] = status.value
     body = json.dumps(told)
     head = f"POST /api/instance/path/{path}/status HTTP/1.0\r\nHost: localhost\r\n"

@@ -13,7 +13,6 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Optional
 
 import osvc_ha
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
@@ -157,7 +156,7 @@ class AgentLab(Lab):
         """The agent's own command on a node."""
         return self.nodes[name].run(f"om {words}", seconds)
 
-    def told(self, name: str) -> Optional[Cluster]:
+    def told(self, name: str) -> Cluster | None:
         """The cluster as a node's agent tells it; None while it tells nothing."""
         with open(self.nodes[name].shared / "snapshots", "rb") as answers:
             answers.seek(0, os.SEEK_END)

@@ -15,7 +15,6 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Optional
 
 import dns.exception
 import dns.flags
@@ -96,7 +95,7 @@ class DnsServer:
     policy: str = ""
     zones: tuple[str, ...] = (ZONE,)
     keys: dict[str, tuple[str, str]] = field(default_factory=dict)
-    process: Optional[Process] = None
+    process: Process | None = None
     starts: int = 0
 
     @property
@@ -171,7 +170,7 @@ class DnsServer:
             raise AssertionError(f"{self.sort} ended: {self.process.words()}")
         try:
             answers = [dns.query.udp(dns.message.make_query(zone, "SOA"), self.address, port=self.port, timeout=0.1) for zone in self.zones]
-        except (OSError, dns.exception.DNSException):
+        except OSError, dns.exception.DNSException:
             return False
         return all(answer.rcode() == dns.rcode.NOERROR and answer.flags & dns.flags.AA for answer in answers)
 
@@ -213,7 +212,7 @@ def fresh_key(algorithm: str = "hmac-sha256") -> tuple[str, str]:
 
 
 @contextlib.contextmanager
-def dns_server(sort: str, extra: str = "", keys: Optional[Mapping[str, tuple[str, str]]] = None, **settings: object) -> Iterator[DnsServer]:
+def dns_server(sort: str, extra: str = "", keys: Mapping[str, tuple[str, str]] | None = None, **settings: object) -> Iterator[DnsServer]:
     """A server that runs as long as the context. sort: knot or bind. extra: more lines of the zone file."""
     with Run(f"osvc_ha-{sort}-") as run:
         server = make_server(sort, run, extra, keys, **settings)
@@ -221,9 +220,7 @@ def dns_server(sort: str, extra: str = "", keys: Optional[Mapping[str, tuple[str
         yield server
 
 
-def make_server(
-    sort: str, run: Run, extra: str = "", keys: Optional[Mapping[str, tuple[str, str]]] = None, **settings: object
-) -> DnsServer:
+def make_server(sort: str, run: Run, extra: str = "", keys: Mapping[str, tuple[str, str]] | None = None, **settings: object) -> DnsServer:
     """One that is not started yet, on a free port of 127.0.0.1 and ::1."""
     server = DnsServer(sort, run, free_port(), extra=extra, keys=dict(keys or {KEY: fresh_key()}))
     for name, value in settings.items():

@@ -6,7 +6,6 @@ import contextlib
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Optional
 
 from osvc_ha.host import Host
 from tests.support.clients.writers import OutsideRun
@@ -20,7 +19,7 @@ DOMAIN = f"ha.{ZONE}"
 class OutsideKnot(DnsServer):
     """Knot on the nodes' network, on none of the nodes; asked from there."""
 
-    machines: Optional[Machines] = None
+    machines: Machines | None = None
 
     def ask(self, name: str, type: str, tcp: bool = False) -> list[str]:
         """What a client gets."""

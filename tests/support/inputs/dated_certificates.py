@@ -1,6 +1,6 @@
 """Certificates that expire when a test wants."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 
 from cryptography import x509
@@ -15,7 +15,7 @@ KEY_TEXT = KEY.private_bytes(serialization.Encoding.PEM, serialization.PrivateFo
 
 def issue(name, days_left, issuer="", lifetime=90, common_name=True):
     """Return a certificate in PEM. All have one key, so the name of an issuer is enough. Without an issuer it is a CA."""
-    end = datetime.now(timezone.utc) + timedelta(days_left)
+    end = datetime.now(UTC) + timedelta(days_left)
     signer, subject = (x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)]) for text in (issuer or name, name))
     draft = x509.CertificateBuilder(signer, subject if common_name else x509.Name([]), KEY.public_key(), x509.random_serial_number())
     host = x509.IPAddress(ip_address(name)) if name[0].isdigit() else x509.DNSName(name)

@@ -1,6 +1,7 @@
 """The root file system of a node that boots: Debian with the packages of docs/start.md, as apt leaves them.
 
-A node reaches no package index, so the image also has a virtualenv with the Python packages that osvc_ha needs.
+A node reaches no package index, so the image also has Python 3.15, the wheels that osvc_ha needs, and a virtualenv with them.
+DEBIANS_VIRTUALENV is the one that the releases' manuals make, with Debian's own Python.
 Images are kept in build/images. A change of this file, of setup.cfg or of those packages makes new ones.
 """
 
@@ -14,30 +15,41 @@ import sys
 from pathlib import Path
 
 from tests.support.calls.pasted import PAGE, packages_in
+from tests.support.inputs import released
 
 TREE = Path(__file__).resolve().parents[3]
 SUITES = {"12": "bookworm", "13": "trixie"}
 # What a rented server has.
 SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server curl"
-# The page names setuptools in its text. Debian 13's docker.io recommends its client, and a Compose project comes with Compose.
-BESIDE = {"12": "python3-setuptools", "13": "python3-setuptools docker-cli docker-compose"}
+# The page names setuptools in its text, and the releases need python3-venv.
+# Debian 13's docker.io recommends its client, and a Compose project comes with Compose.
+BESIDE = {"12": "python3-setuptools python3-venv", "13": "python3-setuptools python3-venv docker-cli docker-compose"}
 # The tests make their images of these. docs/postgres.md installs the second.
 FOR_IMAGES = "busybox-static postgresql"
 # Package -> the units that stay disabled until a test pastes the command that installs it.
 HELD = {"docker.io": "containerd docker.socket docker", "postgresql": "postgresql", "etcd-server": "etcd"}
-PROGRAMS = ("mmdebstrap", "systemd-nspawn", "mkfs.ext4")
+PROGRAMS = ("mmdebstrap", "systemd-nspawn", "mkfs.ext4", "micromamba")
+VIRTUALENV = "/opt/osvc-ha"
+DEBIANS_VIRTUALENV = "/srv/osvc-ha"
 # With this machine's resolver and certificates, which stay out of the image.
 PIP = """
 for place in /etc/ssl/certs /etc/resolv.conf /etc/hosts /dev
 do test -e "$1$place" || touch "$1$place"; mount --bind $place "$1$place"; done
 chroot "$1" sh -ec '
     python3 -m venv /opt/osvc-ha
-    /opt/osvc-ha/bin/pip install --quiet --no-cache-dir "/root/osvc_ha[mongo,dns,patroni]"
+    /opt/osvc-ha/bin/pip install --quiet --no-cache-dir "/root/release[mongo,dns,patroni]"
+    /opt/osvc-ha/bin/pip uninstall --quiet --yes osvc-ha
+    mv /opt/osvc-ha /srv/osvc-ha
+    ln -s /opt/python/bin/python3.15 /usr/local/bin
+    /usr/local/bin/python3.15 -m venv /opt/osvc-ha
+    /opt/osvc-ha/bin/pip wheel --quiet --no-cache-dir --wheel-dir /srv/wheels "/root/osvc_ha[mongo,dns,patroni]"
+    /opt/osvc-ha/bin/pip install --quiet --no-cache-dir --no-index --find-links /srv/wheels "osvc-ha[mongo,dns,patroni]"
+    rm /srv/wheels/osvc_ha-*
     /opt/osvc-ha/bin/pip uninstall --quiet --yes osvc-ha
     /opt/osvc-ha/bin/pip download --quiet --no-cache-dir --dest /srv/wheels setuptools wheel
     useradd --system mongodb
     systemctl --quiet disable $HELD
-    rm -r /root/osvc_ha /etc/ssh/ssh_host_*
+    rm -r /root/osvc_ha /root/release /etc/ssh/ssh_host_*
     : >/etc/machine-id'
 printf '[global]\\nno-index = true\\nfind-links = /srv/wheels\\n' >"$1/etc/pip.conf"
 """
@@ -60,6 +72,12 @@ def copy_tree(to: Path) -> None:
             shutil.copy2(TREE / name, to / name)
 
 
+def _add_python(root: Path) -> None:
+    place = ["--prefix", f"{root}/opt/python", "--relocate-prefix", "/opt/python", "--always-copy"]
+    source = ["--override-channels", "--channel", "conda-forge"]
+    subprocess.run(["micromamba", "create", "--quiet", "--yes", *place, *source, "python=3.15"], check=True)
+
+
 def image(debian: str) -> Path:
     """That of Debian 12 or 13. The first call takes minutes."""
     packages = " ".join((SYSTEM, *packages_in(PAGE), BESIDE[debian], FOR_IMAGES))
@@ -73,7 +91,10 @@ def image(debian: str) -> Path:
         # In a mount namespace, so that an interrupted build leaves nothing mounted below a folder that is removed.
         bootstrap = ["mmdebstrap", "--quiet", "--variant=minbase", f"--include={packages}", SUITES[debian], part]
         subprocess.run(["unshare", "--mount", *bootstrap], check=True)
+        _add_python(part)
         copy_tree(part / "root" / "osvc_ha")
+        (part / "root" / "release").mkdir()
+        released.unpack(".", part / "root" / "release", released.PREVIOUS_RELEASE)
         variables = {name: value for name, value in os.environ.items() if name not in ("PIP_FIND_LINKS", "PYTHONDONTWRITEBYTECODE")}
         variables.update(PATH="/usr/sbin:/usr/bin", HELD=" ".join(HELD.values()))
         subprocess.run(["unshare", "--mount", "sh", "-ec", PIP, "sh", part], check=True, env=variables)

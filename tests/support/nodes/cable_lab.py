@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Mapping
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.lab.apart import apart, why_not
@@ -26,7 +25,7 @@ __all__ = ["CableLab", "MongoCableLab", "apart", "why_not"]
 class CableLab(Lab):
     """Redis, Sentinel and HAProxy on n1, n2 and n3."""
 
-    def __init__(self, run: Run, redis: Optional[Mapping[str, str]] = None, haproxy: Optional[Mapping[str, str]] = None) -> None:
+    def __init__(self, run: Run, redis: Mapping[str, str] | None = None, haproxy: Mapping[str, str] | None = None) -> None:
         self._machine = Host()
         names = ("n1", "n2", "n3")
         self._ip("link", "set", "lo", "up")

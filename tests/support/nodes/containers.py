@@ -7,7 +7,6 @@ import shutil
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
@@ -21,7 +20,7 @@ class Image:
 
     name: str
     find: Callable[[], str]
-    programs: Tuple[str, ...]
+    programs: tuple[str, ...]
     command: str = "[]"
 
 

@@ -19,7 +19,6 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Completed, Host
 
@@ -126,7 +125,7 @@ class Machines:
         self._await_ready(name, parent)
         self._connect(name)
 
-    def run(self, name: str, argv: Sequence[str], seconds: float = 30.0, env: Optional[Mapping[str, str]] = None) -> Completed:
+    def run(self, name: str, argv: Sequence[str], seconds: float = 30.0, env: Mapping[str, str] | None = None) -> Completed:
         """Run a program on a node to its end."""
         return self._host.run([*self._on(name, env or {}), *argv], seconds=seconds)
 
@@ -233,7 +232,7 @@ class Machines:
                 with contextlib.suppress(OSError):
                     os.rmdir(folder)
 
-    def _end(self, parent: subprocess.Popen[str], init: Optional[int]) -> None:
+    def _end(self, parent: subprocess.Popen[str], init: int | None) -> None:
         parent.kill()
         parent.wait(timeout=10)
         assert init is None or self._host.wait(lambda: not self._host.alive(init), 20), f"process {init} outlived its parent"

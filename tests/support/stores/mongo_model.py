@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 from dataclasses import dataclass, replace
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha.cluster.seedlist import Seedlist
 from osvc_ha.planner.types import Plan, Step, Verb
@@ -32,7 +32,7 @@ class Mongod:
     """One process and its directory. ``document``: the configuration it has, None before it is in a set."""
 
     running: bool = True
-    document: Optional[Dict[str, Any]] = None
+    document: dict[str, Any] | None = None
     synced: bool = False
     stale: bool = False
     data: bool = False
@@ -43,28 +43,28 @@ class Mongod:
 class World:
     """Nodes n1, n2 … of a cluster whose scope they are; a set of the placed ones unless ``fresh``."""
 
-    def __init__(self, nodes: int = 3, placed: Tuple[str, ...] = (), fresh: bool = False, **config: Any) -> None:
+    def __init__(self, nodes: int = 3, placed: tuple[str, ...] = (), fresh: bool = False, **config: Any) -> None:
         self.scope = tuple(f"n{number}" for number in range(1, nodes + 1))
-        self.placed: Set[str] = set(placed or self.scope)
-        self.leaving: Set[str] = set()
-        self.lost: Set[str] = set()
+        self.placed: set[str] = set(placed or self.scope)
+        self.leaving: set[str] = set()
+        self.lost: set[str] = set()
         # The members wait for their election time-out.
         self.waits = False
         self.majority = True
         self.config = Config(path="prod/svc/db", replica_set="db", directory="/d", **{"prefer_first": True, **config})
         self.time = START_OF_TIME
         self.mongods = {node: Mongod(running=node in self.placed) for node in self.scope}
-        self.outside: Dict[str, str] = {}
+        self.outside: dict[str, str] = {}
         self.head, self.term, self.begun = "", 0, 0
-        self.document: Optional[Dict[str, Any]] = None
-        self.reconfigs: List[Tuple[SetConfig, SetConfig]] = []
-        self.spoils: Dict[str, Dict[str, Any]] = {}
-        self.peer_spoils: Dict[str, Dict[str, Any]] = {}
-        self.unreached: Dict[str, str] = {}
+        self.document: dict[str, Any] | None = None
+        self.reconfigs: list[tuple[SetConfig, SetConfig]] = []
+        self.spoils: dict[str, dict[str, Any]] = {}
+        self.peer_spoils: dict[str, dict[str, Any]] = {}
+        self.unreached: dict[str, str] = {}
         self.late = ""
-        self.disk_spoil: Dict[str, Any] = {}
+        self.disk_spoil: dict[str, Any] = {}
         # What this node told of the members, where that is not what it would tell now.
-        self.told: Dict[str, Optional[Seedlist]] = {}
+        self.told: dict[str, Seedlist | None] = {}
         if not fresh:
             self._grown()
 
@@ -203,7 +203,7 @@ class World:
         """As observe would return it."""
         views = {node: self.view(node) for node in self.scope}
         for node, spoil in self.spoils.items():
-            made: Dict[str, Any] = {key: Health(value) if key == "health" else value for key, value in spoil.items()}
+            made: dict[str, Any] = {key: Health(value) if key == "health" else value for key, value in spoil.items()}
             views[node] = replace(views[node], **made)
         mongod = self.mongods[local]
         disk = replace(Disk(config=mongod.config_file, has_data=mongod.data or mongod.document is not None), **self.disk_spoil)
@@ -239,7 +239,7 @@ class World:
             default_write_concern="implicit" if node == self.head else "",
         )
 
-    def state(self, node: str, member: Optional[Member]) -> str:
+    def state(self, node: str, member: Member | None) -> str:
         """stateStr."""
         mongod = self.mongods[node]
         if member is None:

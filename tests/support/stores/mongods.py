@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.admin.drill.ledger import Ledger, parse_ops
 from osvc_ha.lab import mongo_client
@@ -136,7 +136,7 @@ class Writer:
         name: str = NAME,
         more: str = "",
         login: str = "",
-        through: Optional[tuple[str, int]] = None,
+        through: tuple[str, int] | None = None,
         anew: bool = False,
     ) -> None:
         self.records = run.directory / f"writes-{tag}.txt"

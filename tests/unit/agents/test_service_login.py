@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 
@@ -100,7 +100,7 @@ def test_nodes_that_start_at_once_make_one_password() -> None:
     ("change", "text"),
     [({}, "CERT\nKEY\n"), ({"tls": "false"}, None), ({"tls_key": ""}, None), ({"osvc.l4.check_cert": "/c/own.pem"}, None)],
 )
-def test_the_checks_of_a_service_with_tls_get_its_certificate(change: dict[str, str], text: Optional[str]) -> None:
+def test_the_checks_of_a_service_with_tls_get_its_certificate(change: dict[str, str], text: str | None) -> None:
     """Certificate and key in one file, as HAProxy reads them; it goes with the login."""
     host = node(Agent({**ENV, **TLS, **change}))
     host.files.update({"/etc/pki/redis.crt": "CERT\n", "/etc/pki/redis.key": "KEY"})

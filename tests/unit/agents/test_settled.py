@@ -1,7 +1,7 @@
 """A daemon that has just started knows only a part of the cluster, and FOLLOW waits for the rest."""
 
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 from click.testing import CliRunner
@@ -71,7 +71,7 @@ def test_agent_3_tells_its_start_in_local_time(agent3, host):
     own["daemon"]["started_at"] = (datetime.now(timezone(timedelta(hours=2))) - timedelta(seconds=10)).isoformat()
     with pytest.raises(ObserveError, match=STARTING):
         SettledFeed(host).read()
-    own["daemon"]["started_at"] = (datetime.now(timezone.utc) - timedelta(seconds=21)).isoformat()
+    own["daemon"]["started_at"] = (datetime.now(UTC) - timedelta(seconds=21)).isoformat()
     assert SettledFeed(host).read().agent == "3"
 
 

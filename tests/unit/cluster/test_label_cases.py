@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 
@@ -86,7 +86,7 @@ def test_a_certificate_for_the_checks_holds_for_every_listener_with_tls(make_clu
     ],
 )
 def test_a_certificate_that_no_check_would_show_is_reported(
-    make_cluster: Callable[..., Cluster], change: dict[str, Optional[str]], said: str
+    make_cluster: Callable[..., Cluster], change: dict[str, str | None], said: str
 ) -> None:
     """It is never ignored without a word, unless somebody has said that there is no TLS."""
     env = {label: value for label, value in {**TLS_REDIS, **change}.items() if value is not None}

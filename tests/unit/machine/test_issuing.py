@@ -17,7 +17,7 @@ def test_etcds_ca_is_that_of_the_releases():
 
 
 def test_openssl_accepts_a_member_for_its_hosts_only(tmp_path):
-    """With the strict checks of Python 3.13."""
+    """With Python's strict checks."""
     (tmp_path / "ca").write_text(ETCD.certificate())
     (tmp_path / "member").write_text(ETCD.issue("member", ("n1.example.com", "fd00::1"))[0])
     checks = "-verify_hostname n1.example.com", "-verify_ip fd00::1", "-purpose sslclient", "-verify_ip fd00::2"

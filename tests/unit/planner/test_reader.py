@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Tuple
 
 import pytest
 
@@ -22,8 +21,8 @@ class Config:
     tls: bool = keyword.flag("Speak TLS.")
     tls_ca: str = keyword.file("The CA.", required_with="tls")
     mode: str = keyword.choice("How.", "own", "guard")
-    sockets: Tuple[str, ...] = keyword.files("Sockets.", name="socket")
-    run: Tuple[str, ...] = keyword.command("What.")
+    sockets: tuple[str, ...] = keyword.files("Sockets.", name="socket")
+    run: tuple[str, ...] = keyword.command("What.")
     token: str = keyword.user("Who.", secret=True)
 
 

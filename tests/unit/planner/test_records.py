@@ -6,7 +6,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Mapping
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 import pytest
 
@@ -17,7 +17,7 @@ class Note(NamedTuple):
     """A record with a secret."""
 
     password: str
-    ports: Tuple[int, ...] = ()
+    ports: tuple[int, ...] = ()
     seconds: float = 0.0
     labels: Mapping[str, str] = {}
 

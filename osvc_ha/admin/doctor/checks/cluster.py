@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from math import ceil
-from typing import Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.install.settings import choose_split_action, find_stop_delay, spell_quorum
@@ -281,7 +280,7 @@ def check_config_dates(facts: Facts) -> Finding:
     return warn(said, fix)
 
 
-def _find_least_offset(bounds: Tuple[float, float]) -> float:
+def _find_least_offset(bounds: tuple[float, float]) -> float:
     """Return the seconds by which a clock differs at least."""
     return max(bounds[0], -bounds[1], 0.0)
 

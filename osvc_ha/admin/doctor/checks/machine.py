@@ -6,7 +6,6 @@ import re
 import shlex
 from dataclasses import replace
 from pathlib import PurePath
-from typing import Optional
 
 from osvc_ha.admin.doctor.facts import Check, Facts, Program, Socket
 from osvc_ha.cluster.agent_words import UNITS
@@ -217,7 +216,7 @@ def _check_huge_pages(facts: Facts, pages: str) -> Finding:
     return ok(f"somaxconn, overcommit_memory and huge pages suit {who}")
 
 
-def _find_holder(facts: Facts, port: int) -> Optional[Socket]:
+def _find_holder(facts: Facts, port: int) -> Socket | None:
     """Return the socket of another program that keeps HAProxy from binding a port."""
     every = {"*", "0.0.0.0", "::"}
     # The kernel cuts process names at 15 characters.

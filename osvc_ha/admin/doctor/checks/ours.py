@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
 from osvc_ha.admin.install.state import BROKEN, EVENTS, HOOK, STABLE
@@ -20,7 +20,7 @@ class Missing(NamedTuple):
     path: str
     rid: str
     kind: str
-    nodes: Tuple[str, ...]
+    nodes: tuple[str, ...]
 
 
 def check_installation(facts: Facts) -> Finding:
@@ -65,7 +65,7 @@ def check_drivers(facts: Facts) -> Finding:
     return ok(f"agent 2.1's Python can import all {len(facts.drivers)}") if facts.drivers else ok("this version has none")
 
 
-def _find_missing_resources(agent: AgentFacts) -> List[Missing]:
+def _find_missing_resources(agent: AgentFacts) -> list[Missing]:
     found = []
     for path, rids in agent.native.items():
         there = {name: instances[path] for name, instances in sorted(agent.resources.items()) if path in instances}

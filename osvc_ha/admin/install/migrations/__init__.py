@@ -12,8 +12,9 @@ releases. Until it has run, today's code meets the earlier form, and must do no 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum
-from typing import Callable, NamedTuple
+from typing import NamedTuple
 
 
 class Needs(Enum):

@@ -7,7 +7,6 @@ import signal
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.install.migrations import Change, Needs
@@ -45,7 +44,7 @@ def _is_of_root(process: Process, host: Host) -> bool:
     return "\nUid:\t0\t0\t" in processes.text_of(process.pid, "status", host) and processes.shares(process.pid, "pid")
 
 
-def _find_follower_log(process: Process) -> Optional[Path]:
+def _find_follower_log(process: Process) -> Path | None:
     """Return the log of a follower that a resource has started. A person's `osvc-ha watch` logs elsewhere."""
     if (PROGRAM, "watch") not in zip(process.argv, process.argv[1:]):
         return None

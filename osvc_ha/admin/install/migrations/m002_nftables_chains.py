@@ -5,7 +5,6 @@ from __future__ import annotations
 import shutil
 from collections.abc import Iterator
 from functools import partial
-from typing import List
 
 from osvc_ha.admin.install.migrations import Change, Needs
 from osvc_ha.host import Host
@@ -24,7 +23,7 @@ def list_changes(host: Host) -> Iterator[Change]:
             yield Change(f"the chains of {program}", "their rules move to iptables-legacy", partial(_move_rules, program, host))
 
 
-def _list_rules(program: str, host: Host) -> List[str]:
+def _list_rules(program: str, host: Host) -> list[str]:
     """Return our lines in the table. The program fails on a kernel without nftables, which has none."""
     if not shutil.which(program):
         return []

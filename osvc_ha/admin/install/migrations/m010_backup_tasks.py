@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import partial
-from typing import Dict
 
 from osvc_ha.admin.install.migrations import Change, Needs
 from osvc_ha.agents.feed import Feed
@@ -31,7 +30,7 @@ def list_changes(host: Host) -> Iterator[Change]:
             yield Change(path, why, partial(set_keywords, path, values, cluster.agent, host))
 
 
-def rewrite_backup_lines(config: Sections) -> Dict[str, str]:
+def rewrite_backup_lines(config: Sections) -> dict[str, str]:
     """Map each ``section.keyword`` with the former command to its new value."""
     return {
         f"{section}.{keyword}": _rewrite_line(line)

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Tuple
 
 from osvc_ha.lab.conformance.bench import Bench
 
 from . import killed, lifecycle, trouble
 
 Case = Callable[[Bench], None]
-CASES: Tuple[Case, ...] = (*lifecycle.CASES, *trouble.CASES, *killed.CASES)
+CASES: tuple[Case, ...] = (*lifecycle.CASES, *trouble.CASES, *killed.CASES)
 
 
 def name_of(case: Case) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Iterator
-from typing import Optional
 
 from osvc_ha.lab.conformance.bench import Bench
 
@@ -71,7 +70,7 @@ def _measure_stop(bench: Bench) -> float:
     return bench.succeed("stop").seconds
 
 
-def _choose_moments(bench: Bench, seconds: float) -> Iterator[Optional[float]]:
+def _choose_moments(bench: Bench, seconds: float) -> Iterator[float | None]:
     """Yield the seconds after which to kill, spread over the usual time.
 
     None: as soon as the first process or mount appears or disappears.
@@ -81,7 +80,7 @@ def _choose_moments(bench: Bench, seconds: float) -> Iterator[Optional[float]]:
         yield seconds * (number + random.random()) / bench.kills
 
 
-def _kill_run(bench: Bench, word: str, moment: Optional[float]) -> str:
+def _kill_run(bench: Bench, word: str, moment: float | None) -> str:
     """Begin a run and kill it at that moment. Returns when that was, for a report."""
     before = bench.parts()
     began = time.monotonic()

@@ -6,9 +6,9 @@ import os
 import re
 import shlex
 import subprocess
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ContextManager, Tuple
 
 from osvc_ha.lab.conformance.loop import SECONDS, attach, detach, lacks_loop, run_program
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
@@ -34,7 +34,7 @@ NO_PROGRAM = "the kernel promotes the resource, so there is no program that coul
 class Role:
     """The role Primary, which exists in the kernel alone."""
 
-    def parts(self, home: Path) -> Tuple[str, ...]:
+    def parts(self, home: Path) -> tuple[str, ...]:
         """Return the role, if it is Primary."""
         text = PROC.read_text(encoding="utf-8")
         line = re.search(rf"^ *{MINOR}: .*\bro:(\w+)", text, re.MULTILINE)
@@ -44,7 +44,7 @@ class Role:
             line = re.match(r"(\w+)", reported.stdout)
         return ("Primary",) if line and line.group(1) == "Primary" else ()
 
-    def lasting(self, home: Path) -> Tuple[str, ...]:
+    def lasting(self, home: Path) -> tuple[str, ...]:
         """Return all parts, because each one has to last."""
         return self.parts(home)
 
@@ -57,7 +57,7 @@ class Role:
         if self.parts(home):
             run_program(_locate_drbdadm(home), "secondary", RES)
 
-    def hang(self, home: Path, beside: Path) -> ContextManager[None]:
+    def hang(self, home: Path, beside: Path) -> AbstractContextManager[None]:
         """Say that DRBD cannot be made to hang."""
         raise Failed("something that can hang", NO_PROGRAM)
 

@@ -7,7 +7,6 @@ import os
 import signal
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Dict, List
 
 from osvc_ha.agents import servers
 from osvc_ha.agents.jobs import files as jobs
@@ -78,7 +77,7 @@ def name_job(config: Config) -> str:
     return jobs.name_job("application", config.file(""))
 
 
-def _read(config: Config, host: Host) -> Dict[str, str]:
+def _read(config: Config, host: Host) -> dict[str, str]:
     keys = (f"{BINDINGS}/{name}/{key}" for name in host.names(config.file(BINDINGS)) for key in KEYS)
     found = {name: file[0] for name in (*keys, HOSTS) if (file := mounted.read_file(config, name, LONGEST_FILE))}
     names = (ENV, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, CLOSED, FENCED)
@@ -98,7 +97,7 @@ def _is_of_node(process: processes.Process) -> bool:
     return processes.shares(process.pid, "pid")
 
 
-def _proxies(config: Config, host: Host) -> List[int]:
+def _proxies(config: Config, host: Host) -> list[int]:
     """An earlier proxy runs on until its last session ends."""
     return [process.pid for process in processes.search(lambda process: _is_proxy(process, config), host)]
 

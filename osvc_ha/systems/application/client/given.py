@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Dict
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.given_files import PLACEHOLDER, GivenFile
@@ -18,12 +17,12 @@ from . import mounted
 LONGEST_VALUE = 4096
 
 
-def sources(files: Mapping[str, GivenFile], host: Host) -> Dict[str, str]:
+def sources(files: Mapping[str, GivenFile], host: Host) -> dict[str, str]:
     """Return each file's text in its object."""
     return {name: file.source and service_login.Sec(file.source, host).read_plain(file.key) for name, file in files.items()}
 
 
-def installed(config: Config, texts: Mapping[str, str], host: Host) -> Dict[str, Installed]:
+def installed(config: Config, texts: Mapping[str, str], host: Host) -> dict[str, Installed]:
     """Return the files on this node. texts: the result of ``sources``. A file is read only as far as it could be right."""
     found = {}
     # A name with control characters is a container's, and must not reach a log.

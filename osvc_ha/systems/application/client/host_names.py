@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from typing import Optional
 
 from osvc_ha.agents.om_commands import set_keywords
 from osvc_ha.cluster.containers import name_container
@@ -17,7 +16,7 @@ from osvc_ha.machine.engine.values import ContainerDetails
 LOG = logging.getLogger("osvc_ha.application")
 
 
-def keep_host_names(path: str, described: Mapping[str, Optional[ContainerDetails]], cluster: Cluster, host: Host) -> bool:
+def keep_host_names(path: str, described: Mapping[str, ContainerDetails | None], cluster: Cluster, host: Host) -> bool:
     """Write the names of the containers that are here into their config, which restarts nothing. False: ask again later.
 
     described: a container's name -> what the engine knows of it.

@@ -7,7 +7,6 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login, may_be_sec_of
@@ -37,7 +36,7 @@ from .logins import read_stores
 LOG = logging.getLogger("osvc_ha.application")
 
 
-def find_leftovers(desired: Desired, bound: Mapping[str, Bound], cluster: Cluster, host: Host) -> Tuple[Leftover, ...]:
+def find_leftovers(desired: Desired, bound: Mapping[str, Bound], cluster: Cluster, host: Host) -> tuple[Leftover, ...]:
     """Return the application's earlier logins. There is none while a label is wrong, or while the labels may be old or unread."""
     service = cluster.objects.get(desired.config.path)
     is_read = service is not None and any(is_of("application", keys) for keys in service.config.values())
@@ -60,7 +59,7 @@ def find_leftovers(desired: Desired, bound: Mapping[str, Bound], cluster: Cluste
     return tuple(found)
 
 
-def _read_removed(desired: Desired, host: Host) -> Iterator[Tuple[Binding, Login]]:
+def _read_removed(desired: Desired, host: Host) -> Iterator[tuple[Binding, Login]]:
     """Yield each login in a sec object of this application that no label asks for."""
     path = desired.config.path
     in_use = {access.binding.sec for access in desired.with_login.values()}
@@ -75,7 +74,7 @@ def _read_removed(desired: Desired, host: Host) -> Iterator[Tuple[Binding, Login
             yield binding, login
 
 
-def _describe_stores(names: Tuple[str, ...], cluster: Cluster) -> Tuple[Store, ...]:
+def _describe_stores(names: tuple[str, ...], cluster: Cluster) -> tuple[Store, ...]:
     """Return those stores of ``Login.stores`` that still exist."""
     if not names:
         return ()
@@ -107,7 +106,7 @@ def _revoke_everywhere(left: Leftover, host: Host) -> None:
         raise ApplyError(f"{path}: {failure}")
 
 
-def _record_revocation(login: Login, left: Leftover, failed: Tuple[str, ...]) -> Login:
+def _record_revocation(login: Login, left: Leftover, failed: tuple[str, ...]) -> Login:
     if not left.removed:
         return replace(login, stores=(left.binding.store, *failed))
     # A binding that comes back must not bring the revoked password back.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Dict, Tuple
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
@@ -28,7 +27,7 @@ from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Bound, Desired, rendering
 
 
-def observe(desired: Desired, tried: bool, host: Host) -> Dict[str, Bound]:
+def observe(desired: Desired, tried: bool, host: Host) -> dict[str, Bound]:
     """Read each binding's sec object. tried: log in too."""
 
     def bound(binding: Binding) -> Bound:
@@ -64,7 +63,7 @@ def establish(access: Access, login: Login, config: Config, host: Host) -> None:
     publish(access, replace(login, granted=access.digest, stores=stores), config, host)
 
 
-def read_stores(binding: Binding, login: Login, host: Host) -> Tuple[str, ...]:
+def read_stores(binding: Binding, login: Login, host: Host) -> tuple[str, ...]:
     """Return the stores that may have a login. Where its record names none, the scheme in its URI stands for them."""
     if login.stores or not login.granted:
         return login.stores

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import stat
 from contextlib import suppress
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.host import Host
@@ -19,7 +18,7 @@ from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Installed
 
 
-def read_file(config: Config, name: str, limit: int) -> Optional[Installed]:
+def read_file(config: Config, name: str, limit: int) -> Installed | None:
     """Return the first ``limit`` bytes of a plain file as text, and its rights; None if there is no such file."""
     try:
         with open_entry(config.file(""), name) as file:
@@ -31,7 +30,7 @@ def read_file(config: Config, name: str, limit: int) -> Optional[Installed]:
         raise ObserveError(f"{config.file(shown(name))}: cannot be read: {error.strerror}") from error
 
 
-def write_file(config: Config, name: str, text: str, rights: Tuple[int, int, int], host: Host) -> None:
+def write_file(config: Config, name: str, text: str, rights: tuple[int, int, int], host: Host) -> None:
     """Replace a file. It gets its text and its owner where no container can reach it."""
     mode, user, group = rights
     staged = config.file(f".staged.{os.getpid()}")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 from contextlib import suppress
 from ipaddress import ip_network
-from typing import Optional
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.raw import short
@@ -24,7 +23,7 @@ SECONDS = 15.0
 TRIES = 8
 
 
-def observe(config: Config, host: Host) -> Optional[Network]:
+def observe(config: Config, host: Host) -> Network | None:
     """Ask the engine each time, because `docker network prune` removes the network on a standby node."""
     found = open_engine(config.engine, host).find_network(config.network)
     if not found:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import random
 import threading
 from contextlib import suppress
-from typing import Optional, Tuple
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.push import push
@@ -22,7 +21,7 @@ from osvc_ha.systems.application.state import Actual, Desired
 
 EVERY_SECONDS = 60.0
 UNWELL_SECONDS = 10.0
-Verdict = Tuple[Status, Tuple[str, ...]]
+Verdict = tuple[Status, tuple[str, ...]]
 WELL: Verdict = Status.UP, ()
 
 
@@ -36,7 +35,7 @@ class Review:
         self._woken = threading.Event()
         self._is_ended = False
         # What the agent was told last; None while it has to be told again.
-        self._told: Optional[Verdict] = WELL
+        self._told: Verdict | None = WELL
 
     def wake(self) -> None:
         """Check now."""
@@ -61,7 +60,7 @@ class Review:
                 self._told = self._tell_agent(told)
             pause = EVERY_SECONDS if self._told == WELL else UNWELL_SECONDS
 
-    def _tell_agent(self, told: Optional[Verdict]) -> Optional[Verdict]:
+    def _tell_agent(self, told: Verdict | None) -> Verdict | None:
         cluster = self._hosting.feed.read_recent()
         path = self._config.path
         host = self._hosting.host

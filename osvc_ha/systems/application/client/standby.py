@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import threading
-from typing import Dict, Tuple
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, name_container
@@ -45,8 +44,8 @@ class Standbys:
         self._hosting = hosting
         self._host = hosting.host
         # Path -> what it was prepared for, and when it is due again (Host.monotonic).
-        self._prepared: Dict[str, Tuple[object, float]] = {}
-        self._failures: Dict[str, str] = {}
+        self._prepared: dict[str, tuple[object, float]] = {}
+        self._failures: dict[str, str] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from contextlib import suppress
-from typing import Dict, List, Optional, Set, Tuple
 
 from osvc_ha.agents import stopped_resources
 from osvc_ha.agents.engines import open_engine
@@ -49,11 +48,11 @@ class Stops:
         self._feed = hosting.feed
         self._engine = open_engine(config.engine, hosting.host, COMMAND_SECONDS)
         # Resource -> the name of its stopped container.
-        self._stopped: Dict[str, str] = {}
+        self._stopped: dict[str, str] = {}
         # An end before this watcher's time may be the work of an earlier watcher.
-        self._seen_running: Set[str] = set()
+        self._seen_running: set[str] = set()
         # Resource -> the last run whose end is explained.
-        self._judged_runs: Dict[str, Tuple[str, str]] = {}
+        self._judged_runs: dict[str, tuple[str, str]] = {}
 
     def is_stopped(self, rid: str) -> bool:
         """Was a container found stopped at its last check?"""
@@ -85,7 +84,7 @@ class Stops:
         if found := self._engine.find_container(name):
             self._judged_runs[rid] = identify_run(found)
 
-    def explain_end(self, rid: str, name: str) -> Optional[str]:
+    def explain_end(self, rid: str, name: str) -> str | None:
         """Return the verdict on a container whose process has ended; None if no person has stopped it."""
         if self._config.engine != DOCKER:
             return None
@@ -138,7 +137,7 @@ class Stops:
     def _is_fenced(self) -> bool:
         return self._host.read(self._config.file(FENCED)) is not None
 
-    def _await_notice(self, name: str) -> Optional[ContainerDetails]:
+    def _await_notice(self, name: str) -> ContainerDetails | None:
         """Return a container when the engine knows that its process has ended."""
         deadline = self._host.monotonic() + NOTICE_SECONDS
         while True:
@@ -157,11 +156,11 @@ class Stops:
             return False
         return self._host.wait(lambda: STOP in self._list_events(found), EVENT_SECONDS, EVERY)
 
-    def _list_events(self, found: ContainerDetails) -> List[Event]:
+    def _list_events(self, found: ContainerDetails) -> list[Event]:
         """Return the events of a container's last run; none if the engine does not answer."""
         try:
             return self._engine.list_events(found)
-        except (HaError, ValueError, LookupError):
+        except HaError, ValueError, LookupError:
             return []
 
 
@@ -172,7 +171,7 @@ def runs_under_hold(path: str, cluster: Cluster) -> bool:
     return cluster.node(cluster.local).frozen and is_held(NODE)
 
 
-def identify_run(found: ContainerDetails) -> Tuple[str, str]:
+def identify_run(found: ContainerDetails) -> tuple[str, str]:
     """Return what differs after each start of a container."""
     return found.id, found.started_at
 

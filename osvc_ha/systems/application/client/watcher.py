@@ -16,7 +16,6 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.failures import give_way
@@ -60,11 +59,11 @@ LONGEST_PAUSE = 60.0
 STOPPED_SECONDS = 0.2
 GONE = "does not run"
 # A container's name -> what the engine knows of it.
-Inspect = Callable[[str], Optional[ContainerDetails]]
+Inspect = Callable[[str], ContainerDetails | None]
 # Service -> when its containers have failed on this node. It outlasts a watcher, so the pauses grow while a service goes round the nodes.
-_failed_at: Dict[str, List[float]] = {}
+_failed_at: dict[str, list[float]] = {}
 # Service -> where this node has moved it last. If it comes back from there, another node gets its turn.
-_last_heirs: Dict[str, str] = {}
+_last_heirs: dict[str, str] = {}
 
 
 @dataclass
@@ -77,16 +76,16 @@ class Container:
     rid: str
     name: str
     probed: bool
-    pid: Optional[int] = None
+    pid: int | None = None
     address: str = ""
-    own_health: Optional[str] = None
+    own_health: str | None = None
     since: float = 0.0
     passed: bool = False
     misses: int = 0
     excused: float = 0.0
-    paused: Optional[float] = None
+    paused: float | None = None
     is_gone: bool = False
-    run: Optional[Tuple[str, str]] = None
+    run: tuple[str, str] | None = None
     was_fenced: bool = False
 
     def check(self, config: Config, host: Host, inspect: Inspect) -> str:
@@ -117,7 +116,7 @@ class Container:
     def _runs(self, host: Host) -> bool:
         return self.pid is not None and host.alive(self.pid)
 
-    def _note_state(self, found: Optional[ContainerDetails], config: Config, host: Host) -> None:
+    def _note_state(self, found: ContainerDetails | None, config: Config, host: Host) -> None:
         if not found:
             return
         if found.pid not in (None, self.pid):
@@ -153,9 +152,9 @@ class Retried:
 
     rid: str
     name: str
-    limit: Optional[int]
+    limit: int | None
     identity: str = ""
-    pid: Optional[int] = None
+    pid: int | None = None
     restarts: int = 0
     due: float = 0.0
     verdict: str = HEALTHY
@@ -201,15 +200,15 @@ class Watcher:
         self, config: Config, names: Mapping[str, str], hosting: Hosting, retried: Sequence[Retried] = (), resolvers: Mapping[str, str] = {}
     ) -> None:
         self._resolvers = resolvers
-        self._adjusted: Dict[str, int] = {}
-        self._described: Dict[str, Optional[ContainerDetails]] = {}
+        self._adjusted: dict[str, int] = {}
+        self._described: dict[str, ContainerDetails | None] = {}
         self._config = config
         self._host = hosting.host
         self._retried = retried
         self._feed = hosting.feed
         self._ended = hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
-        self._failures: List[float] = []
+        self._failures: list[float] = []
         self._stops = Stops(config, [*names, *(container.rid for container in retried)], hosting)
         self._said = ""
         self._reported = ""
@@ -267,7 +266,7 @@ class Watcher:
         found = self._feed.engine.find_container(self._config.engine, container.name)
         return found is not None and identify_run(found) != container.run
 
-    def _inspect(self, name: str) -> Optional[ContainerDetails]:
+    def _inspect(self, name: str) -> ContainerDetails | None:
         """Each new process of a container is seen here first."""
         found = self._feed.engine.find_container(self._config.engine, name)
         self._described[name] = found
@@ -360,7 +359,7 @@ class Watcher:
         if not heir or not self._move_service(heir, why, cluster):
             self._restart_container(container, why, is_held)
 
-    def _choose_heir(self, cluster: Cluster) -> Optional[str]:
+    def _choose_heir(self, cluster: Cluster) -> str | None:
         """Return the node to which the service moves at this failure; None if it stays."""
         path = self._config.path
         if len(self._failures) < self._config.restarts or cluster.object(path).topology == "flex":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Dict, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.cluster.given_files import GivenFile
@@ -17,13 +17,13 @@ from osvc_ha.systems.application.config import STARTED, Config
 HEALTHY = "healthy"
 STARTING = "starting"
 # A file's text, and its mode, user id and group id.
-Installed = Tuple[str, Tuple[int, int, int]]
+Installed = tuple[str, tuple[int, int, int]]
 
 
 class Bound(NamedTuple):
     """Describes a binding as it is. published: the sec object's other keys. refused, silent: why the login did not work just now."""
 
-    login: Optional[Login] = None
+    login: Login | None = None
     published: Mapping[str, str] = {}
     refused: str = ""
     silent: str = ""
@@ -36,7 +36,7 @@ class Leftover(NamedTuple):
     """
 
     binding: Binding
-    stores: Tuple[Store, ...]
+    stores: tuple[Store, ...]
     removed: bool
 
 
@@ -57,7 +57,7 @@ class Actual:
 
     bound: Mapping[str, Bound] = field(default_factory=dict, repr=False)
     files: Mapping[str, str] = field(default_factory=dict, repr=False)
-    network: Optional[Network] = None
+    network: Network | None = None
     proxy: int = 0
     watcher: int = 0
     group: bool = True
@@ -68,7 +68,7 @@ class Actual:
     """The node process has the order to watch the containers. ``watcher`` is its pid then."""
     admitted: str = ""
     """The bridge that the firewall lets through to private stores."""
-    leftovers: Tuple[Leftover, ...] = field(default=(), repr=False)
+    leftovers: tuple[Leftover, ...] = field(default=(), repr=False)
 
     @property
     def started(self) -> bool:
@@ -85,24 +85,24 @@ class Desired:
 
     verb: Verb
     config: Config
-    bindings: Tuple[Binding, ...] = ()
+    bindings: tuple[Binding, ...] = ()
     accesses: Mapping[str, Access] = field(default_factory=dict)
-    mistakes: Tuple[str, ...] = ()
+    mistakes: tuple[str, ...] = ()
     containers: Mapping[str, str] = field(default_factory=dict)
     last: bool = False
-    dropped: Tuple[str, ...] = ()
+    dropped: tuple[str, ...] = ()
     identity: str = ""
     given: Mapping[str, GivenFile] = field(default_factory=dict)
-    restriction: Optional[Restriction] = None
+    restriction: Restriction | None = None
     wrong_ports: str = ""
     """The mistake that leaves the restriction unknown."""
-    retried: Mapping[str, Tuple[str, Optional[int]]] = field(default_factory=dict)
+    retried: Mapping[str, tuple[str, int | None]] = field(default_factory=dict)
     """The containers that may end, but not fail: resource -> name and most restarts."""
-    ignored: Tuple[str, ...] = ()
+    ignored: tuple[str, ...] = ()
     """The wrong labels that hold up nothing."""
     aliased: bool = False
     """A container has the service's name as an alias."""
-    hosts: Tuple[Restriction, ...] = ()
+    hosts: tuple[Restriction, ...] = ()
     """The restrictions of the private stores that have the application as a guest."""
     joins: str = ""
     """The network service whose network its containers are on, in place of one of their own."""
@@ -110,6 +110,6 @@ class Desired:
     """Each container on that network -> the project's resolver; "" where it has its own too."""
 
     @property
-    def with_login(self) -> Dict[str, Access]:
+    def with_login(self) -> dict[str, Access]:
         """Those of ``accesses`` for which osvc_ha makes a login."""
         return {name: access for name, access in self.accesses.items() if access.binding.login}

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
-from typing import Dict, Optional
 
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.bindings import MOST, Access, Login
@@ -50,20 +49,20 @@ defaults
 """
 
 
-def values(access: Access, login: Login, at: Endpoint) -> Dict[str, str]:
+def values(access: Access, login: Login, at: Endpoint) -> dict[str, str]:
     """Return the KEYS of a binding, for a client that connects to this endpoint."""
     user, password = (access.binding.user(login.generation), login.password) if access.binding.password else ("", "")
     database = access.database or access.store.database
     return dict(zip(KEYS, (at[0], str(at[1]), user, password, database, access.store.uri(at, user, password, database))))
 
 
-def published(access: Access, login: Login, config: Config) -> Dict[str, str]:
+def published(access: Access, login: Login, config: Config) -> dict[str, str]:
     """Return the keys of the sec object, which is the same on all nodes."""
     at = ("127.0.0.1", access.store.at[1]) if config.engine == NONE else (access.binding.name, access.store.kind.clients.port)
     return values(access, login, at)
 
 
-def files(actual: Actual, desired: Desired) -> Dict[str, str]:
+def files(actual: Actual, desired: Desired) -> dict[str, str]:
     """Map each file of the application and of the proxy to its text. Every binding has its login by now."""
     config = desired.config
     found = {}
@@ -111,7 +110,7 @@ def given(text: str, files: Mapping[str, str], actual: Actual, desired: Desired)
     return given_files.PLACEHOLDER.sub(lambda match: known.get(match[0], match[0]), text)
 
 
-def _addresses(prefix: str, actual: Actual, desired: Desired) -> Dict[str, str]:
+def _addresses(prefix: str, actual: Actual, desired: Desired) -> dict[str, str]:
     """A name keeps its address, because a running container keeps its hosts file."""
     every = [f"{prefix}.{FIRST + number}" for number in range(2 * MOST)]
     rows = (line.partition(" ") for line in actual.files.get(HOSTS, "").splitlines())
@@ -120,7 +119,7 @@ def _addresses(prefix: str, actual: Actual, desired: Desired) -> Dict[str, str]:
     return {name: known.get(name) or next(free) for name in desired.accesses}
 
 
-def _listen(access: Access, login: Optional[Login], address: str, prefix: str, config: Config) -> Iterator[str]:
+def _listen(access: Access, login: Login | None, address: str, prefix: str, config: Config) -> Iterator[str]:
     yield f"\nlisten {access.binding.name}"
     yield f"    bind {address}:{access.store.kind.clients.port} namespace {config.network}"
     # The node's own programs, and containers of other networks, arrive from the gateway.

@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from ipaddress import IPv6Address
 from pathlib import Path
-from typing import Dict, List, Tuple
 from weakref import WeakKeyDictionary
 
 from osvc_ha.cluster.seedlist import Seedlist, parse_seedlist, seedlist_file
@@ -82,7 +81,7 @@ ANY_6 = "0" * 32
 REJECT = 0x0200
 
 
-def local_addresses(host: Host) -> Tuple[str, ...]:
+def local_addresses(host: Host) -> tuple[str, ...]:
     """List this node's addresses, IPv4 first, in the kernel's order. Empty without a default route, or without psutil."""
     try:
         import psutil
@@ -104,7 +103,7 @@ def local_addresses(host: Host) -> Tuple[str, ...]:
     )
 
 
-def default_interfaces(routes_4: str, routes_6: str) -> Tuple[str, ...]:
+def default_interfaces(routes_4: str, routes_6: str) -> tuple[str, ...]:
     """Return the interfaces with a default route in the tables of /proc/net, the lowest metric first."""
     found = []
     for words in (line.split() for line in routes_4.splitlines()[1:]):
@@ -133,7 +132,7 @@ def _text(path: Path, host: Host) -> str:
 LOG = logging.getLogger("osvc_ha.dns")
 CHANGES = frozenset(action.value for action in Do)
 LOCK_SECONDS = 60.0
-_PROVIDERS: WeakKeyDictionary[Host, Dict[Tuple[Config, str], Provider]] = WeakKeyDictionary()
+_PROVIDERS: WeakKeyDictionary[Host, dict[tuple[Config, str], Provider]] = WeakKeyDictionary()
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -163,7 +162,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     return replace(actual, listing=listing)
 
 
-def _seedlists(config: Config, host: Host) -> Dict[str, Seedlist]:
+def _seedlists(config: Config, host: Host) -> dict[str, Seedlist]:
     """Return the members of replica sets, as their services report them on this node."""
     files = {seed.service: seedlist_file(config.seedlists, seed.service) for seed in config.mongo if seed.service}
     found = {service: parse_seedlist(host.read(file, lossy=True)) for service, file in files.items()}
@@ -188,7 +187,7 @@ def apply_all(config: Config, plan: Plan, host: Host) -> None:
     ApplyError contains the provider's message. Changes are skipped when another process of this node has written since they were
     planned: the next check plans again.
     """
-    changes: List[Step] = []
+    changes: list[Step] = []
     for step in plan:
         if step.do == "hold":
             take(config, host)
@@ -214,7 +213,7 @@ def _read(config: Config, cluster: str, host: Host) -> None:
         raise ApplyError(str(error)) from error
 
 
-def _write(config: Config, steps: List[Step], host: Host) -> None:
+def _write(config: Config, steps: list[Step], host: Host) -> None:
     cluster, look = origin_of(steps[0])
     with host.lock(lock_file(config), LOCK_SECONDS):
         if config.path and not holds(config, host):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
@@ -37,7 +37,7 @@ class Cloudflare:
         self.reading = Reading(self.mark)
         self.memory = ZoneMemory(config, self.calls, host)
         self.balancers = Balancers(self.calls, self.memory, self.mark)
-        self._seen: Optional[Listing] = None
+        self._seen: Listing | None = None
         self._fresh_until = 0.0
 
     def listing(self, wanted: Wanted = nothing) -> Listing:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.systems.dns.state import AUTOMATIC, LOAD_BALANCER, Change, Do, Owner, Record
 
@@ -96,7 +96,7 @@ class Balancers:
         balancer = next((row for row in self._balancers if row["name"] == record.name and self._owner(row) is Owner.OURS), None)
         self._kept("load_balancers", balancer, {**fields, "description": (balancer or {}).get("description") or about})
 
-    def _kept(self, kind: str, there: Optional[Row], fields: Row) -> Row:
+    def _kept(self, kind: str, there: Row | None, fields: Row) -> Row:
         """Make an object have these fields. This costs one call, or none if it already has them."""
         if there is not None and all(there.get(name) == value for name, value in fields.items()):
             return there
@@ -166,7 +166,7 @@ def _by_id(reported: Row) -> dict[str, Row]:
     return {row["id"]: row for row in reported.get("result") or ()}
 
 
-def _ours(rows: dict[str, Row], about: str) -> Optional[Row]:
+def _ours(rows: dict[str, Row], about: str) -> Row | None:
     return next((row for row in rows.values() if f"{row.get('description')} ".startswith(f"{about} ")), None)
 
 

@@ -7,7 +7,7 @@ the record, and documents no maximum size. Both have to be found by trying.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.systems.dns.state import Change, Do, Record
 
@@ -155,7 +155,7 @@ class Batches:
                 if not self._undone([change], tried, lost):
                     return
 
-    def _called(self, change: Change) -> Optional[dict[str, Any]]:
+    def _called(self, change: Change) -> dict[str, Any] | None:
         what = f"{change.do.value} {change.record}"
         ident = ident_of(change)
         zone = self.memory.zone().ident
@@ -168,7 +168,7 @@ class Batches:
                 return records.edit(ident, zone_id=zone, **body(change.record))
             return records.create(zone_id=zone, **body(change.record), comment=self.mark)
 
-        row: Optional[dict[str, Any]] = self.calls.send(what, EDIT, ask).get("result")
+        row: dict[str, Any] | None = self.calls.send(what, EDIT, ask).get("result")
         return None if change.do is Do.DELETE else row
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from pathlib import Path
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -94,11 +94,11 @@ class Budget:
         self.host.replace(self.path, text + "\n")
 
 
-def _parsed(text: Optional[str]) -> Optional[tuple[dict[int, int], float]]:
+def _parsed(text: str | None) -> tuple[dict[int, int], float] | None:
     try:
         kept = COUNTED_FORMAT.load(text or "", "the count of calls")
         return {int(slot): int(calls) for slot, calls in kept.calls.items()}, kept.closed_until
-    except (DamagedRecord, OtherFormat, ValueError, TypeError):
+    except DamagedRecord, OtherFormat, ValueError, TypeError:
         return None
 
 

@@ -13,7 +13,7 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
@@ -88,7 +88,7 @@ class Refusal(HaError):
         """Is a record the reason? Then a smaller batch fails too."""
         return VALIDATION in self.codes or any(81000 <= code < 82000 for code in self.codes)
 
-    def most(self, size: int) -> Optional[int]:
+    def most(self, size: int) -> int | None:
         """Return the maximum size of a batch, if the text of a refused batch of ``size`` changes names it."""
         if self.about_a_record or not (TOO_MANY.search(self.said) and OF_A_BATCH.search(self.said)):
             return None
@@ -109,13 +109,13 @@ def _errors(reported: object) -> tuple[tuple[int, ...], list[str]]:
     return tuple(codes), words
 
 
-def explained(refusal: Refusal, right: str, where: str, verified: Callable[[], Optional[str]]) -> Refusal:
+def explained(refusal: Refusal, right: str, where: str, verified: Callable[[], str | None]) -> Refusal:
     """Return the same error with advice. verified: asks Cloudflare about the token, which costs one call."""
     way = _way_out(refusal, right, where, verified)
     return Refusal(f"{refusal}: {way}", refusal.status, refusal.codes, refusal.said) if way else refusal
 
 
-def _way_out(refusal: Refusal, right: str, where: str, verified: Callable[[], Optional[str]]) -> str:
+def _way_out(refusal: Refusal, right: str, where: str, verified: Callable[[], str | None]) -> str:
     if not refusal.about_access:
         return ""
     if MALFORMED & set(refusal.codes):
@@ -214,12 +214,12 @@ class Calls:
             return NoAnswer(str(refusal))
         return refusal
 
-    def _verified(self) -> Optional[str]:
+    def _verified(self) -> str | None:
         """Return the token's state at Cloudflare: active, disabled or expired. None when it is unknown there, or the question fails."""
         try:
             reported = self._once("verifying the token", lambda client: client.user.tokens.with_streaming_response.verify())
             return str(reported["result"]["status"])
-        except (HaError, KeyError, TypeError):
+        except HaError, KeyError, TypeError:
             return None
 
     def _ready(self, token: str) -> Any:
@@ -278,7 +278,7 @@ def _pause(tried: int) -> float:
     return random.uniform(0.1, 0.5) * 2.0 ** (tried - 1)
 
 
-def _seconds(header: Optional[str]) -> float:
+def _seconds(header: str | None) -> float:
     """Return the Retry-After header in seconds: ten minutes at most, one second without a header, one minute for an invalid one."""
     if header is None:
         return 1.0

@@ -9,7 +9,7 @@ import contextlib
 import gc
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.dns.state import AUTOMATIC, Change, Do, Owner, Record, canonical
@@ -51,13 +51,13 @@ class Reading:
     def __init__(self, mark: str) -> None:
         self.mark = mark
         # By id: when it was last modified, its comment, the record.
-        self._known: dict[str, Tuple[str, Any, Record]] = {}
+        self._known: dict[str, tuple[str, Any, Record]] = {}
 
-    def split(self, rows: Iterable[Mapping[str, Any]]) -> Tuple[list[Record], list[Record]]:
+    def split(self, rows: Iterable[Mapping[str, Any]]) -> tuple[list[Record], list[Record]]:
         """Return (ours, all others)."""
         ours: list[Record] = []
         others: list[Record] = []
-        kept: dict[str, Tuple[str, Any, Record]] = {}
+        kept: dict[str, tuple[str, Any, Record]] = {}
         for row in rows:
             ident = row["id"]
             modified = row.get("modified_on")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import Any, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -41,7 +41,7 @@ class Zone:
     account: str = ""
     lowest_ttl: int = LOWEST_TTL
     batch_limit: int = 0
-    ours: Tuple[str, ...] = ()
+    ours: tuple[str, ...] = ()
     balanced: bool = False
     status: str = ACTIVE
     asked: float = 0.0
@@ -58,7 +58,7 @@ class ZoneMemory:
         self.calls = calls
         self.host = host
         self.path = config.runtime_dir / "cloudflare-zone.json"
-        self._zone: Optional[Zone] = self._kept()
+        self._zone: Zone | None = self._kept()
 
     def zone(self) -> Zone:
         """Return the zone, looked up by name if it is not known. ObserveError when the token sees no zone of this name."""
@@ -122,13 +122,13 @@ class ZoneMemory:
             "or the token's permission Zone:Read does not include it"
         )
 
-    def _named(self, name: str) -> List[Any]:
+    def _named(self, name: str) -> list[Any]:
         def ask(client: Any) -> Any:
             return client.zones.with_streaming_response.list(name=name)
 
         return [row for row in self.calls.get(f"looking for the zone {name}", "Zone:Read", ask)["result"] if row["name"] == name]
 
-    def _kept(self) -> Optional[Zone]:
+    def _kept(self) -> Zone | None:
         try:
             zone = ZONE_FORMAT.load(self.host.read(self.path) or "", self.path)
         except ObserveError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Dict, List, NamedTuple, Optional, Tuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.dns.state import Listing, Owner, Record
@@ -33,11 +33,11 @@ class Line:
 class Listed(NamedTuple):
     """The records that one RRset became in a listing, with their two source RRsets. They stay valid while both sources are unchanged."""
 
-    values: Dict[str, int]
+    values: dict[str, int]
     mark_key: Key
-    mark: Optional[Dict[str, int]]
+    mark: dict[str, int] | None
     owner: Owner
-    records: Tuple[Record, ...]
+    records: tuple[Record, ...]
 
 
 @dataclass
@@ -49,20 +49,20 @@ class Zone:
 
     name: str
     serial: int = 0
-    rrsets: Dict[Key, Dict[str, int]] = field(default_factory=dict)
+    rrsets: dict[Key, dict[str, int]] = field(default_factory=dict)
     complete: bool = True
-    notes: Tuple[str, ...] = ()
-    reported: Dict[Key, Listed] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    reported: dict[Key, Listed] = field(default_factory=dict)
 
-    def values(self, key: Key) -> Tuple[str, ...]:
+    def values(self, key: Key) -> tuple[str, ...]:
         """Return the values of an RRset in the server's spelling; none if it does not exist."""
         return tuple(sorted(self.rrsets.get(key, ())))
 
-    def canonical(self, key: Key) -> Dict[str, int]:
+    def canonical(self, key: Key) -> dict[str, int]:
         """Return the same in the plan's spelling, each with its TTL."""
         return {_canonical(key[1], value): ttl for value, ttl in self.rrsets.get(key, {}).items()}
 
-    def owner(self, key: Key, cluster_id: str) -> Optional[Owner]:
+    def owner(self, key: Key, cluster_id: str) -> Owner | None:
         """Return the owner in the RRset's mark, even if the RRset itself is gone; None without a mark."""
         texts = self.values(self.mark_of(key))
         return owner_of(map(txt_text, texts), cluster_id) if texts else None
@@ -71,14 +71,14 @@ class Zone:
         """Return the RRset that marks this one."""
         return registry_name(*key, self.name), "TXT"
 
-    def types_at(self, name: str) -> Tuple[str, ...]:
+    def types_at(self, name: str) -> tuple[str, ...]:
         """Return the record types at a name, sorted."""
         return tuple(sorted(type for at, type in self.rrsets if at == name))
 
     def listing(self, cluster_id: str) -> Listing:
         """Return every record, by owner."""
-        ours: List[Record] = []
-        others: List[Record] = []
+        ours: list[Record] = []
+        others: list[Record] = []
         for key in sorted(self.rrsets):
             if not in_registry(key[0], self.name):
                 reported = self._tell(key, cluster_id)
@@ -95,7 +95,7 @@ class Zone:
             reported = self.reported[key] = Listed(values, mark_key, self.rrsets.get(mark_key), owner, records)
         return reported
 
-    def orphans(self, cluster_id: str) -> Tuple[Key, ...]:
+    def orphans(self, cluster_id: str) -> tuple[Key, ...]:
         """Return RRsets that somebody deleted by hand, while our mark is still there. Only known if the whole zone was read."""
         found = (registered(*key, self.name) for key in self.rrsets) if self.complete else ()
         return tuple(sorted(key for key in found if key and key not in self.rrsets and self.owner(key, cluster_id) is Owner.OURS))
@@ -105,7 +105,7 @@ class Zone:
             mark = self.mark_of(key)[0]
             yield f"{key[1]} {key[0]} was deleted, but its mark {mark} TXT still exists; the next write deletes it"
 
-    def transferred(self, lines: List[Line]) -> Zone:
+    def transferred(self, lines: list[Line]) -> Zone:
         """Return the zone after a transfer: a whole one (AXFR), changes (IXFR, RFC 1995 4), or nothing because the zone is unchanged."""
         newest = serial_of(lines[0])
         if len(lines) == 1:
@@ -140,12 +140,12 @@ def serial_of(line: Line) -> int:
     return int(line.value.split()[2])
 
 
-def is_incremental(lines: List[Line]) -> bool:
+def is_incremental(lines: list[Line]) -> bool:
     """Does an IXFR answer contain changes? Then its second record is the SOA that they start from."""
     return len(lines) > 2 and lines[1].type == SOA
 
 
-def ends(lines: List[Line], since: Optional[int]) -> bool:
+def ends(lines: list[Line], since: int | None) -> bool:
     """Is the transfer complete? since: the serial that an IXFR started from, None for an AXFR."""
     newest = serial_of(lines[0])
     if len(lines) == 1:
@@ -168,7 +168,7 @@ def lines_of(message: dns.message.Message) -> Iterator[Line]:
             yield Line(name, type, rrset.ttl, rdata.to_text())
 
 
-def of_answers(zone: str, answered: Mapping[Key, Iterable[Line]]) -> Dict[Key, Dict[str, int]]:
+def of_answers(zone: str, answered: Mapping[Key, Iterable[Line]]) -> dict[Key, dict[str, int]]:
     """Return the RRsets in the answers to single questions."""
     made = Zone(zone)
     for lines in answered.values():

@@ -11,7 +11,7 @@ import contextlib
 import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Dict, List, Optional, Set, Tuple
+from typing import TYPE_CHECKING
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
@@ -47,12 +47,12 @@ class Rfc2136:
     def __init__(self, config: Config, cluster_id: str, host: Host) -> None:
         key = read_key(Path(config.tsig_key_file), host) if config.tsig_key_file else None
         # The records to ask for if the server refuses transfers.
-        self._names: Set[Key] = set()
+        self._names: set[Key] = set()
         self._wanted: Wanted = nothing
         self._zone_name = config.zone
         self._cluster_id = cluster_id
         self._link = Link(parse_servers(config.server), key, config.zone, config.timeout)
-        self._zone: Optional[Zone] = None
+        self._zone: Zone | None = None
         self._whole_at = 0.0
         self._current = False
 
@@ -78,13 +78,13 @@ class Rfc2136:
         if refused:
             raise ApplyError("; ".join(refused))
 
-    def _write(self, changes: Sequence[Change]) -> List[str]:
+    def _write(self, changes: Sequence[Change]) -> list[str]:
         self._names |= {(change.record.name, change.record.type) for change in changes}
         zone = self._zone if self._zone is not None and self._current and self._zone.complete else self._look()
         edits, refused = edits_of(changes, zone, self._cluster_id)
         edits += orphans_of(changes, zone, self._cluster_id)
         alone = False
-        denials: Dict[str, List[Edit]] = {}
+        denials: dict[str, list[Edit]] = {}
         for turn in range(ROUNDS):
             failed = self._send(by_name(edits), alone)
             if not failed:
@@ -107,18 +107,18 @@ class Rfc2136:
                     alone = alone or denied or turn == ROUNDS - 2
         return [*refused, *(f"{', '.join(names_of(left))}: {words}" for words, left in denials.items())]
 
-    def _left(self, edits: Iterable[Edit], zone: Zone, refused: List[str]) -> List[Edit]:
+    def _left(self, edits: Iterable[Edit], zone: Zone, refused: list[str]) -> list[Edit]:
         """Return the edits that were not done and can be repeated unchanged."""
         todo = [edit for edit in edits if not edit.orphaned and not edit.done(zone, self._cluster_id)]
         refused += [somebody_wrote(edit, zone) for edit in todo if not edit.untouched(zone)]
         return [edit for edit in todo if edit.untouched(zone)]
 
-    def _send(self, groups: List[List[Edit]], alone: bool) -> List[Tuple[List[Edit], HaError]]:
+    def _send(self, groups: list[list[Edit]], alone: bool) -> list[tuple[list[Edit], HaError]]:
         """Send the edits. Returns those that failed or got no answer, with the reason. After a time-out nothing more is sent."""
 
-        def work(wire: Wire) -> List[Tuple[List[Edit], HaError]]:
-            failed: List[Tuple[List[Edit], HaError]] = []
-            silence: Optional[HaError] = None
+        def work(wire: Wire) -> list[tuple[list[Edit], HaError]]:
+            failed: list[tuple[list[Edit], HaError]] = []
+            silence: HaError | None = None
             for batch in ([group] for group in groups) if alone else [groups]:
                 for edits, message in messages(batch, self._zone_name, self._cluster_id):
                     if silence is None:
@@ -147,7 +147,7 @@ class Rfc2136:
         self._names |= {key for key in zone.rrsets if not zone.complete}
         return zone
 
-    def _read(self, wire: Wire, known: Optional[Zone]) -> Zone:
+    def _read(self, wire: Wire, known: Zone | None) -> Zone:
         if known is not None:
             # Not every server supports IXFR. Any other problem shows up again in the full transfer.
             with contextlib.suppress(Answered):
@@ -162,7 +162,7 @@ class Rfc2136:
                 raise
             return self._questions(wire)
 
-    def _transfer(self, wire: Wire, since: Optional[int]) -> List[Line]:
+    def _transfer(self, wire: Wire, since: int | None) -> list[Line]:
         import dns.message
         import dns.name
         import dns.rrset
@@ -171,7 +171,7 @@ class Rfc2136:
         query = dns.message.make_query(zone, "AXFR" if since is None else "IXFR")
         if since is not None:
             query.authority.append(dns.rrset.from_text(zone, 0, "IN", "SOA", f". . {since} 0 0 0 0"))
-        lines: List[Line] = []
+        lines: list[Line] = []
 
         def last(answer: dns.message.Message) -> bool:
             lines.extend(lines_of(answer))
@@ -198,7 +198,7 @@ class Rfc2136:
         zone = Zone(self._zone_name, complete=False, notes=(NOT_WHOLE.format(zone=self._zone_name, key=self._link.key_words),))
         self._names |= set(self._wanted())
         marks = {zone.mark_of(key) for key in self._names}
-        answered: Dict[Key, List[Line]] = {}
+        answered: dict[Key, list[Line]] = {}
         for key in sorted(self._names | marks):
             lines = [line for line in lines_of(self._ask(wire, key)) if line.name == key[0]]
             if lines:
@@ -213,7 +213,7 @@ class Rfc2136:
 
         return wire.ask(dns.message.make_query(f"{key[0]}.", key[1]), f"tell {key[1]} {key[0]}", ("NOERROR", "NXDOMAIN"))
 
-    def _really_there(self, wire: Wire, answered: Dict[Key, List[Line]]) -> bool:
+    def _really_there(self, wire: Wire, answered: dict[Key, list[Line]]) -> bool:
         """Do these RRsets exist? Asked by an UPDATE message that has only prerequisites."""
         import dns.name
         import dns.update

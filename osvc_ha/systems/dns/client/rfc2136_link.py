@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, List, NoReturn, Optional, Tuple, TypeVar, Union
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
@@ -69,18 +69,18 @@ def parse_key(text: str, where: str) -> TsigKey:
         raise ConfigError(f"tsig_key_file={where}: the secret of key {name} is not valid base64; {WANTED}") from error
 
 
-def _of_bind(text: str) -> Optional[Tuple[str, str, str]]:
+def _of_bind(text: str) -> tuple[str, str, str] | None:
     found = _BIND.search(text)
     algorithm, secret = (_word(name, found.group(2)) if found else "" for name in ("algorithm", "secret"))
     return (found.group(1), algorithm, secret) if found and algorithm and secret else None
 
 
-def _of_knot(text: str) -> Optional[Tuple[str, str, str]]:
+def _of_knot(text: str) -> tuple[str, str, str] | None:
     name, algorithm, secret = (_word(name, text) for name in ("id", "algorithm", "secret"))
     return (name, algorithm, secret) if name and algorithm and secret else None
 
 
-def _of_line(text: str) -> Optional[Tuple[str, str, str]]:
+def _of_line(text: str) -> tuple[str, str, str] | None:
     parts = text.split(":")
     return (parts[1].strip(), parts[0].strip(), parts[2].strip()) if len(parts) == 3 and all(parts) else None
 
@@ -143,7 +143,7 @@ def refusal(code: str, where: str, do: str, key: str) -> Answered:
     return Answered(code, f"{where} {way.format(do=do, key=key, code=code)} [{code}]")
 
 
-def bad_clock(where: str, key: str, ours: float, theirs: Optional[float], fudge: int) -> Answered:
+def bad_clock(where: str, key: str, ours: float, theirs: float | None, fudge: int) -> Answered:
     """Return the error for clocks that differ too much."""
     apart = "an unknown time" if theirs is None else f"{abs(ours - theirs):.0f} s"
     there = "unknown" if theirs is None else _clock(theirs)
@@ -154,7 +154,6 @@ def _clock(moment: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(moment))
 
 
-ResultT = TypeVar("ResultT")
 RESOLVE_SECONDS = 3.0
 # A transfer has many messages, so it may take longer than the deadline of one answer.
 TRANSFER_SECONDS = 60.0
@@ -166,7 +165,7 @@ class Link:
     shared storage: a zone read from one of them may be updated on another.
     """
 
-    def __init__(self, servers: Tuple[Server, ...], key: Optional[TsigKey], zone: str, seconds: float) -> None:
+    def __init__(self, servers: tuple[Server, ...], key: TsigKey | None, zone: str, seconds: float) -> None:
         self._servers = servers
         self._key = key
         self._zone = zone
@@ -178,16 +177,16 @@ class Link:
         """The key, for messages."""
         return f"the TSIG key {self._key.name} ({self._key.algorithm})" if self._key else "unsigned requests"
 
-    def reading(self, work: Callable[[Wire], ResultT]) -> ResultT:
+    def reading[ResultT](self, work: Callable[[Wire], ResultT]) -> ResultT:
         """Run on the server that answered last, or on the next one if it does not answer. Raises Silent when none answers."""
         return self._on_one(work, (Silent, Unanswered))
 
-    def writing(self, work: Callable[[Wire], ResultT]) -> ResultT:
+    def writing[ResultT](self, work: Callable[[Wire], ResultT]) -> ResultT:
         """Do the same for a write. Once something was sent to a server, no other server is tried: the write may have succeeded."""
         return self._on_one(work, (Silent,))
 
-    def _on_one(self, work: Callable[[Wire], ResultT], passing: Tuple[type[Exception], ...]) -> ResultT:
-        words: List[str] = []
+    def _on_one[ResultT](self, work: Callable[[Wire], ResultT], passing: tuple[type[Exception], ...]) -> ResultT:
+        words: list[str] = []
         for turn in range(len(self._servers)):
             number = (self._preferred + turn) % len(self._servers)
             try:
@@ -228,14 +227,14 @@ class Link:
 class Wire:
     """One connection. ``where`` is the server's name in messages."""
 
-    def __init__(self, peer: socket.socket, where: str, key: Optional[TsigKey], zone: str, seconds: float, key_words: str) -> None:
+    def __init__(self, peer: socket.socket, where: str, key: TsigKey | None, zone: str, seconds: float, key_words: str) -> None:
         self._peer = peer
         self.where = where
         self._key = key
         self._zone = zone
         self._seconds = seconds
         self._key_words = key_words
-        self._frames: queue.SimpleQueue[Union[bytes, OSError]] = queue.SimpleQueue()
+        self._frames: queue.SimpleQueue[bytes | OSError] = queue.SimpleQueue()
         threading.Thread(target=self._read_all, daemon=True).start()
 
     def close(self) -> None:
@@ -243,7 +242,7 @@ class Wire:
         with contextlib.suppress(OSError):
             self._peer.shutdown(socket.SHUT_RDWR)
 
-    def ask(self, message: dns.message.Message, do: str, fine: Tuple[str, ...] = ("NOERROR",)) -> dns.message.Message:
+    def ask(self, message: dns.message.Message, do: str, fine: tuple[str, ...] = ("NOERROR",)) -> dns.message.Message:
         """Send a signed message and return the verified answer.
 
         do: the action in words, "update example.com". fine: the rcodes that count as success. Raises Answered when the server refuses,
@@ -257,7 +256,7 @@ class Wire:
         message: dns.message.Message,
         do: str,
         last: Callable[[dns.message.Message], bool],
-        fine: Tuple[str, ...] = ("NOERROR",),
+        fine: tuple[str, ...] = ("NOERROR",),
     ) -> Iterator[dns.message.Message]:
         """Yield the answers until ``last`` is true of one."""
         import dns.exception
@@ -290,7 +289,7 @@ class Wire:
             give_up = time.monotonic() + self._seconds
             yield answer
 
-    def _sign(self, message: dns.message.Message) -> Optional[dns.tsig.Key]:
+    def _sign(self, message: dns.message.Message) -> dns.tsig.Key | None:
         import dns.name
         import dns.tsig
 
@@ -300,7 +299,7 @@ class Wire:
         message.use_tsig(key, fudge=FUDGE)
         return key
 
-    def _read(self, wire: bytes, question: dns.message.Message, key: Optional[dns.tsig.Key], context: Any, do: str) -> dns.message.Message:
+    def _read(self, wire: bytes, question: dns.message.Message, key: dns.tsig.Key | None, context: Any, do: str) -> dns.message.Message:
         """Parse one answer, and verify its signature if it has one."""
         import dns.exception
         import dns.message
@@ -377,9 +376,9 @@ class Wire:
         return f"{self.where}: {error.strerror or error} when asked to {do}"
 
 
-def _addresses(server: Server, seconds: float) -> List[Tuple[socket.AddressFamily, Tuple[object, ...]]]:
+def _addresses(server: Server, seconds: float) -> list[tuple[socket.AddressFamily, tuple[object, ...]]]:
     """Return all addresses of a host name in the resolver's order. Looked up in a thread, because getaddrinfo has no time-out."""
-    found: List[Tuple[socket.AddressFamily, Tuple[object, ...]]] = []
+    found: list[tuple[socket.AddressFamily, tuple[object, ...]]] = []
 
     def look_up() -> None:
         with contextlib.suppress(OSError, UnicodeError):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Dict, List, Set, Tuple
+from typing import TYPE_CHECKING
 
 from osvc_ha.systems.dns.state import Change, Do, Owner
 from osvc_ha.systems.dns.state.names import canonical, txt
@@ -35,10 +35,10 @@ class Edit:
 
     key: Key
     mark_key: Key
-    before: Tuple[str, ...]
-    after: Tuple[str, ...]
+    before: tuple[str, ...]
+    after: tuple[str, ...]
     ttl: int
-    marks: Tuple[str, ...]
+    marks: tuple[str, ...]
     marked: bool
     bare: bool = False
 
@@ -57,15 +57,15 @@ class Edit:
         return zone.values(self.key) == self.before and zone.values(self.mark_key) == self.marks
 
 
-def edits_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> Tuple[List[Edit], List[str]]:
+def edits_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> tuple[list[Edit], list[str]]:
     """Return the edits, deletions last, and a sentence for each record that must not be changed."""
-    grouped: Dict[Key, List[Change]] = {}
-    edited: Dict[str, Set[str]] = {}
+    grouped: dict[Key, list[Change]] = {}
+    edited: dict[str, set[str]] = {}
     for change in changes:
         grouped.setdefault((change.record.name, change.record.type), []).append(change)
         edited.setdefault(change.record.name, set()).add(change.record.type)
-    edits: List[Edit] = []
-    refused: List[str] = []
+    edits: list[Edit] = []
+    refused: list[str] = []
     for key, group in grouped.items():
         words = _refusal(key, group, zone, cluster_id, edited[key[0]])
         if words:
@@ -77,7 +77,7 @@ def edits_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> Tuple[Li
     return sorted(edits, key=lambda edit: not edit.after), refused
 
 
-def orphans_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> List[Edit]:
+def orphans_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> list[Edit]:
     """Return the edits that delete our leftover marks, except where the record is about to be created again."""
     coming = {(change.record.name, change.record.type) for change in changes}
     left = [(key, zone.mark_of(key)) for key in zone.orphans(cluster_id) if key not in coming]
@@ -108,7 +108,7 @@ def somebody_wrote(edit: Edit, zone: Zone) -> str:
     return f"{edit.key[1]} {edit.key[0]} was changed by somebody else: it was {was}, now it is {now}{whose}; the next run plans again"
 
 
-def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edited: Set[str]) -> str:
+def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edited: set[str]) -> str:
     """Return why this RRset must not be changed; "" when it may be."""
     name, type = key
     owner = zone.owner(key, cluster_id)
@@ -134,22 +134,22 @@ def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edi
     return ""
 
 
-def names_of(edits: Iterable[Edit]) -> Tuple[str, ...]:
+def names_of(edits: Iterable[Edit]) -> tuple[str, ...]:
     """Return the records as messages name them."""
     return tuple(f"{edit.key[1]} {edit.key[0]}" for edit in edits)
 
 
-def by_name(edits: Iterable[Edit]) -> List[List[Edit]]:
+def by_name(edits: Iterable[Edit]) -> list[list[Edit]]:
     """Group the edits by name, in the order of their first. One name's edits are never split."""
-    found: Dict[str, List[Edit]] = {}
+    found: dict[str, list[Edit]] = {}
     for edit in edits:
         found.setdefault(edit.key[0], []).append(edit)
     return list(found.values())
 
 
-def messages(groups: Sequence[List[Edit]], zone: str, cluster_id: str) -> Iterator[Tuple[List[Edit], dns.update.UpdateMessage]]:
+def messages(groups: Sequence[list[Edit]], zone: str, cluster_id: str) -> Iterator[tuple[list[Edit], dns.update.UpdateMessage]]:
     """Return as few UPDATE messages as possible. 64 KiB hold about 250 new or 350 changed records, so one is nearly always enough."""
-    edits: List[Edit] = []
+    edits: list[Edit] = []
     size = 0
     for group in groups:
         more = sum(_size(edit, zone) for edit in group)
@@ -212,7 +212,7 @@ def _require(message: dns.update.UpdateMessage, edit: Edit, names: Mapping[str, 
         message.absent(names[edit.key[0]], "CNAME")
 
 
-def _rdatas(type: str, values: Iterable[str]) -> List[dns.rdata.Rdata]:
+def _rdatas(type: str, values: Iterable[str]) -> list[dns.rdata.Rdata]:
     import dns.name
     import dns.rdata
 

@@ -25,7 +25,6 @@ octoDNS' plan safety and OwnershipProcessor.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Dict, List, Tuple
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.guard import refuse_empty_source, refuse_last, refuse_mass_removal, refuse_without_majority
@@ -43,7 +42,7 @@ from .start import await_majority, hand_over, take_over, writer_of
 # What the status shows beside the steps: warnings and facts.
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return warnings for the operator. A node that does not write has none."""
     if desired.aside and actual.holds:
         return (desired.aside,)
@@ -110,14 +109,14 @@ def _refuse_strangers(desired: Desired, change: Change) -> None:
             raise UnsafePlan(f"{record} is not managed by this cluster; nothing is changed")
 
 
-def _by_key(actual: Actual) -> Dict[Key, List[Record]]:
-    found: Dict[Key, List[Record]] = {}
+def _by_key(actual: Actual) -> dict[Key, list[Record]]:
+    found: dict[Key, list[Record]] = {}
     for record in actual.listing.ours if actual.listing is not None else ():
         found.setdefault(key_of(record), []).append(record)
     return found
 
 
-def _after(before: Mapping[Key, List[Record]], changes: List[Change]) -> Dict[Key, List[Record]]:
+def _after(before: Mapping[Key, list[Record]], changes: list[Change]) -> dict[Key, list[Record]]:
     found = {key: list(records) for key, records in before.items()}
     for change in changes:
         at = found.setdefault(key_of(change.record), [])
@@ -130,7 +129,7 @@ def _after(before: Mapping[Key, List[Record]], changes: List[Change]) -> Dict[Ke
 
 
 def _unexplained(
-    before: Mapping[Key, List[Record]], after: Mapping[Key, List[Record]], wanted: Mapping[Key, Entry], changes: List[Change]
+    before: Mapping[Key, list[Record]], after: Mapping[Key, list[Record]], wanted: Mapping[Key, Entry], changes: list[Change]
 ) -> int:
     """Count the changes that no placement explains: records whose name vanishes, and node names with new addresses."""
     vanished = sum(len(records) for key, records in before.items() if not after[key])

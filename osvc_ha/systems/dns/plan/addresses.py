@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import List, Optional, Tuple, Union
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.types import Cluster
@@ -23,7 +22,7 @@ PRIVATE = tuple(
 )
 # Addresses that no host has, in no network.
 NEVER = tuple(ip_network(network) for network in ("0.0.0.0/8", "224.0.0.0/4", "240.0.0.0/4", "::/128", "ff00::/8"))
-Address = Union[IPv4Address, IPv6Address]
+Address = IPv4Address | IPv6Address
 
 
 def publics_of(cluster: Cluster, allow_private: bool) -> dict[str, Publics]:
@@ -47,7 +46,7 @@ def describe_unknown_address(node: str) -> str:
     return f"node {node}: no public address known; run there: om node set --kw labels.{LABEL}=<address>"
 
 
-def _labelled(label: str, allow_private: bool) -> Tuple[Tuple[str, ...], str]:
+def _labelled(label: str, allow_private: bool) -> tuple[tuple[str, ...], str]:
     """Return the first address of each family in a label, and what is wrong with the rest."""
     words = label.replace(",", " ").split()
     odd = [word for word in words if refusal(word, allow_private)]
@@ -71,9 +70,9 @@ def refusal(word: str, allow_private: bool) -> str:
     return ""
 
 
-def publishable(words: Iterable[str], allow_private: bool) -> Tuple[str, ...]:
+def publishable(words: Iterable[str], allow_private: bool) -> tuple[str, ...]:
     """Return the first usable IPv4 and the first usable IPv6, in that order."""
-    found: List[Address] = []
+    found: list[Address] = []
     for word in words:
         address = _parsed(word)
         if address is not None and not refusal(word, allow_private) and all(other.version != address.version for other in found):
@@ -86,7 +85,7 @@ def type_of(address: str) -> str:
     return "AAAA" if ":" in address else "A"
 
 
-def _parsed(word: str) -> Optional[Address]:
+def _parsed(word: str) -> Address | None:
     try:
         address = ip_address(word)
     except ValueError:
@@ -98,5 +97,5 @@ def _parsed(word: str) -> Optional[Address]:
     return mapped or address
 
 
-def _within(address: Address, networks: Tuple[object, ...]) -> bool:
+def _within(address: Address, networks: tuple[object, ...]) -> bool:
     return any(address in network for network in networks)  # type: ignore[operator]

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from typing import Tuple
 
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.dns.state import Actual, Turn
@@ -52,7 +51,7 @@ def is_settled(memory: Memory, node: str, now: float, settle: float) -> bool:
     return turn is None or (turn.well and now - turn.since >= settle)
 
 
-def remember(before: Memory, after: Memory) -> Tuple[Step, ...]:
+def remember(before: Memory, after: Memory) -> tuple[Step, ...]:
     """Return the step that stores the memory; () when nothing changed."""
     if before is after:
         return ()
@@ -78,5 +77,5 @@ def parse(text: str) -> Memory:
     try:
         found = json.loads(text or "{}")
         return {str(key): Turn(bool(well), float(since)) for key, (well, since) in found.items()}
-    except (ValueError, TypeError, AttributeError, RecursionError):
+    except ValueError, TypeError, AttributeError, RecursionError:
         return {}

@@ -13,7 +13,7 @@ A name and its wildcard are neighbours, so that one batch holds both.
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import Dict, List, Optional, Tuple, cast
+from typing import cast
 
 from osvc_ha.systems.dns.state import ADDRESS_TYPES, AUTOMATIC, Actual, Change, Do, Listing, Owner, Record
 from osvc_ha.systems.dns.state.names import is_wildcard
@@ -35,7 +35,7 @@ def give_way(draft: Draft) -> None:
 def _allowed(draft: Draft, entry: Entry) -> Entry:
     held = draft.held((entry.name, entry.family))
     cut = _cut_off(draft, entry.name) or _own_alias(draft, entry)
-    allowed: List[Tuple[Record, str]] = []
+    allowed: list[tuple[Record, str]] = []
     for record, why in entry.records:
         same = next(
             (
@@ -58,7 +58,7 @@ def _allowed(draft: Draft, entry: Entry) -> Entry:
     return replace(entry, records=tuple(allowed), keep=entry.keep or (lost and not allowed))
 
 
-def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optional[Record]:
+def _blocking(draft: Draft, record: Record, held: tuple[Record, ...]) -> Record | None:
     """Return a foreign record that may not stand beside this one, or whose RRset this one would take over."""
     for other in draft.others.get(record.name, ()):
         alone = "CNAME" in (other.type, record.type)
@@ -69,7 +69,7 @@ def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optiona
     return None
 
 
-def _cut_off(draft: Draft, name: str) -> Optional[Record]:
+def _cut_off(draft: Draft, name: str) -> Record | None:
     """Return a delegation (NS) at or above the name, or a DNAME above it: resolvers would not see a record written there."""
     zone = draft.desired.config.zone
     level = name
@@ -81,7 +81,7 @@ def _cut_off(draft: Draft, name: str) -> Optional[Record]:
     return None
 
 
-def _own_alias(draft: Draft, entry: Entry) -> Optional[Record]:
+def _own_alias(draft: Draft, entry: Entry) -> Record | None:
     """Return a CNAME of this cluster that no wanted address replaces: no other record may stand beside it."""
     if entry.family == ADDRESS or _addresses_wanted(draft, entry.name):
         return None
@@ -100,7 +100,7 @@ def _whose(record: Record) -> str:
     )
 
 
-Reasoned = Tuple[Change, str]
+Reasoned = tuple[Change, str]
 RANK = {ADDRESS: 0, "TXT": 1, "SRV": 2}
 
 
@@ -108,13 +108,13 @@ RANK = {ADDRESS: 0, "TXT": 1, "SRV": 2}
 class Outlook:
     """The changes to make, and the records of this cluster that the zone then has."""
 
-    changes: Tuple[Reasoned, ...]
-    notes: Tuple[str, ...]
+    changes: tuple[Reasoned, ...]
+    notes: tuple[str, ...]
     memory: Memory
-    entries: Tuple[Tuple[Key, Entry], ...]
+    entries: tuple[tuple[Key, Entry], ...]
 
     @property
-    def records(self) -> Tuple[Record, ...]:
+    def records(self) -> tuple[Record, ...]:
         """Every wanted record, sorted."""
         return tuple(sorted(record for _, entry in self.entries for record, _ in entry.records))
 
@@ -139,7 +139,7 @@ def _outlook(actual: Actual, desired: Desired) -> Outlook:
     return Outlook(changes, tuple(draft.notes), draft.memory, tuple(sorted(draft.entries.items(), key=lambda pair: pair[0])))
 
 
-def keys_wanted(actual: Actual, desired: Desired) -> Tuple[Key, ...]:
+def keys_wanted(actual: Actual, desired: Desired) -> tuple[Key, ...]:
     """Return (name, type) of every record that this cluster may write. A server that refuses a zone transfer is asked for each of them."""
     entries = outlook(replace(actual, listing=Listing(())), desired).entries
     return tuple((name, type_) for (name, of), _ in entries for type_ in (("A", "AAAA") if of == ADDRESS else (of,)))
@@ -147,23 +147,23 @@ def keys_wanted(actual: Actual, desired: Desired) -> Tuple[Key, ...]:
 
 @dataclass
 class _Lists:
-    swaps: List[Reasoned] = field(default_factory=list)
-    makes: List[Reasoned] = field(default_factory=list)
-    ends: List[Reasoned] = field(default_factory=list)
+    swaps: list[Reasoned] = field(default_factory=list)
+    makes: list[Reasoned] = field(default_factory=list)
+    ends: list[Reasoned] = field(default_factory=list)
 
-    def ordered(self) -> Tuple[Reasoned, ...]:
+    def ordered(self) -> tuple[Reasoned, ...]:
         makes = sorted(self.makes, key=_rank_record)
         ends = sorted(self.ends, key=_rank_record, reverse=True)
         return (*self.swaps, *makes, *ends)
 
 
-def _rank_record(reasoned: Reasoned) -> Tuple[int, int, str, bool, str, str]:
+def _rank_record(reasoned: Reasoned) -> tuple[int, int, str, bool, str, str]:
     record = reasoned[0].record
     bare = record.name[2:] if is_wildcard(record.name) else record.name
     return RANK.get(record.type, 0), bare.count("."), bare, bare != record.name, record.type, record.value
 
 
-def _changes(draft: Draft) -> Tuple[Reasoned, ...]:
+def _changes(draft: Draft) -> tuple[Reasoned, ...]:
     """Return every change with its reason. ``policy`` decides whether names that are no longer requested are deleted."""
     lists = _Lists()
     for key in sorted(draft.entries):
@@ -185,10 +185,10 @@ def _unasked(draft: Draft, key: Key, lists: _Lists) -> None:
         lists.ends += [(Change(Do.DELETE, record), f"{record} is deleted: no longer requested") for record in draft.held(key)]
 
 
-def _compare(draft: Draft, entry: Entry, held: List[Record], lists: _Lists) -> None:
+def _compare(draft: Draft, entry: Entry, held: list[Record], lists: _Lists) -> None:
     """Compare one name. Records with a wanted value stay; the others are updated to missing values of the same type, or deleted."""
-    wanted: Dict[Tuple[str, str], Tuple[Record, str]] = {(record.type, record.value): (record, why) for record, why in entry.records}
-    spare: List[Record] = []
+    wanted: dict[tuple[str, str], tuple[Record, str]] = {(record.type, record.value): (record, why) for record, why in entry.records}
+    spare: list[Record] = []
     for record in sorted(held):
         found = wanted.pop((record.type, record.value), None)
         if found is None:
@@ -214,7 +214,7 @@ def _compare(draft: Draft, entry: Entry, held: List[Record], lists: _Lists) -> N
         lists.ends += _but_the_last(draft, entry, held, gone, bool(entry.records))
 
 
-def _but_the_last(draft: Draft, entry: Entry, held: List[Record], gone: List[Reasoned], replaced: bool) -> List[Reasoned]:
+def _but_the_last(draft: Draft, entry: Entry, held: list[Record], gone: list[Reasoned], replaced: bool) -> list[Reasoned]:
     """Drop the deletions that would leave a name without any record, unless that is intended."""
     if not gone or replaced or entry.withdrawn or len(gone) < len(held):
         return gone

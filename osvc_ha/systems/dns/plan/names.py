@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.dns_labels import INGRESS, PREFIX, Asked, names_asked, tcp_services
@@ -25,7 +24,7 @@ PROXIED_PORTS = frozenset({80, 8080, 8880, 2052, 2082, 2086, 2095, 443, 2053, 20
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Return the names from placement, labels and keywords. A name that is not valid becomes a problem and stops no other."""
-    problems: List[str] = []
+    problems: list[str] = []
     config = with_ingress(config, cluster, problems)
     asked, wrong = names_asked(cluster)
     ingress, scope = _ingress(config, cluster, problems)
@@ -55,7 +54,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     )
 
 
-def _ingress(config: Config, cluster: Cluster, problems: List[str]) -> Tuple[Tuple[str, ...], Tuple[str, ...]]:
+def _ingress(config: Config, cluster: Cluster, problems: list[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the ingress nodes that take clients, and all nodes that could."""
     if not config.ingress:
         return (), ()
@@ -72,13 +71,13 @@ def _ingress(config: Config, cluster: Cluster, problems: List[str]) -> Tuple[Tup
     return tuple(node for node in live if node not in frozen), tuple(node for node in owner.scope if node in cluster.nodes)
 
 
-def _serving(owner: Object, cluster: Cluster) -> Tuple[str, ...]:
+def _serving(owner: Object, cluster: Cluster) -> tuple[str, ...]:
     """Return the nodes that are heard and where the service is up and not about to stop."""
     alive = cluster.alive()
     return tuple(node for node in owner.placed() if node in alive and not owner.instances[node].leaving)
 
 
-def _mute(config: Config, cluster: Cluster) -> Dict[str, str]:
+def _mute(config: Config, cluster: Cluster) -> dict[str, str]:
     """Map seed list service to why this node cannot know its members. Their file is written only where the service's follower runs."""
     found = {}
     for path in (seed.service for seed in config.mongo if seed.service):
@@ -89,7 +88,7 @@ def _mute(config: Config, cluster: Cluster) -> Dict[str, str]:
     return found
 
 
-def _nodes(config: Config, cluster: Cluster, problems: List[str]) -> Iterator[Want]:
+def _nodes(config: Config, cluster: Cluster, problems: list[str]) -> Iterator[Want]:
     for node in sorted(cluster.nodes) if config.node_names else ():
         try:
             name = absolute(node, config.domain)
@@ -123,7 +122,7 @@ def _following_ingress(want: Want, config: Config) -> Want:
     return replace(want, follows_ingress=True, empty=f"no ingress node is up ({config.ingress})")
 
 
-def _services(config: Config, cluster: Cluster, asked: Tuple[Asked, ...], problems: List[str]) -> Iterator[Want]:
+def _services(config: Config, cluster: Cluster, asked: tuple[Asked, ...], problems: list[str]) -> Iterator[Want]:
     for request in asked:
         label = f"service {shown(request.path)}: {PREFIX}name={shown(request.name)}"
         try:
@@ -151,9 +150,9 @@ def _services(config: Config, cluster: Cluster, asked: Tuple[Asked, ...], proble
         )
 
 
-def _without_doubles(wants: List[Want], problems: List[str]) -> List[Want]:
+def _without_doubles(wants: list[Want], problems: list[str]) -> list[Want]:
     """Return one want per name. Nodes have precedence over global names, and these over services, which are sorted by path."""
-    found: Dict[str, Want] = {}
+    found: dict[str, Want] = {}
     for want in wants:
         first = found.setdefault(want.name, want)
         if first is not want:
@@ -161,7 +160,7 @@ def _without_doubles(wants: List[Want], problems: List[str]) -> List[Want]:
     return list(found.values())
 
 
-def _without_proxied_tcp(config: Config, cluster: Cluster, wants: List[Want], problems: List[str]) -> Tuple[Want, ...]:
+def _without_proxied_tcp(config: Config, cluster: Cluster, wants: list[Want], problems: list[str]) -> tuple[Want, ...]:
     """TCP services without the HTTP proxy, in front of which Redis would be unreachable. Each gets a problem that says so."""
     if not any(want.proxied for want in wants):
         return tuple(wants)
@@ -189,13 +188,13 @@ def _listed(ports: Iterable[int]) -> str:
     return ", ".join(str(port) for port in sorted(ports))
 
 
-def _tcp_names(config: Config, cluster: Cluster) -> Dict[str, str]:
+def _tcp_names(config: Config, cluster: Cluster) -> dict[str, str]:
     """Map names that clients reach by a protocol other than HTTP to the service that speaks it."""
     tcp = tcp_services(cluster)
     said = [(cluster.objects[path].name, path) for path in sorted(tcp)]
     said += [(request.name, request.path) for request in names_asked(cluster)[0] if request.path in tcp]
     said += [(host, "MongoDB") for seed in config.mongo for host in (seed.name, *(host for host, _ in seed.members))]
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     for name, who in said:
         try:
             found.setdefault(absolute(name, config.domain), who)

@@ -9,9 +9,8 @@ Names with a label that begins with an underscore are left out: they are not hos
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Dict, Iterator, List, Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist, parent_of
 from osvc_ha.planner.errors import ConfigError
@@ -24,7 +23,7 @@ from .addresses import publishable, refusal, type_of
 from .flapping import Memory, is_gone, is_settled
 
 ADDRESS = "address"
-Reasons = Tuple[Tuple[str, str], ...]
+Reasons = tuple[tuple[str, str], ...]
 
 
 @dataclass
@@ -35,10 +34,10 @@ class Draft:
     desired: Desired
     memory: Memory
     listing: Listing
-    entries: Dict[Key, Entry] = field(default_factory=dict)
-    notes: List[str] = field(default_factory=list)
-    ours: Dict[Key, List[Record]] = field(default_factory=dict)
-    others: Dict[str, List[Record]] = field(default_factory=dict)
+    entries: dict[Key, Entry] = field(default_factory=dict)
+    notes: list[str] = field(default_factory=list)
+    ours: dict[Key, list[Record]] = field(default_factory=dict)
+    others: dict[str, list[Record]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         for record in self.listing.others:
@@ -63,11 +62,11 @@ class Draft:
         self.note(f"TTL {seconds} s is below the zone's minimum; {self.listing.lowest_ttl} s is used")
         return self.listing.lowest_ttl
 
-    def held(self, key: Key) -> Tuple[Record, ...]:
+    def held(self, key: Key) -> tuple[Record, ...]:
         """Return the records of this cluster under a key."""
         return tuple(self.ours.get(key, ()))
 
-    def addresses(self, node: str) -> Optional[Tuple[str, ...]]:
+    def addresses(self, node: str) -> tuple[str, ...] | None:
         """Return a node's public addresses; None when they are unknown.
 
         The fallback is the node's own DNS record, which was right when it was written.
@@ -122,7 +121,7 @@ def _entry(draft: Draft, want: Want) -> Entry:
 
 
 def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
-    found: List[Tuple[str, str, str]] = []
+    found: list[tuple[str, str, str]] = []
     unknown = False
     for node, why in nodes:
         addresses = draft.addresses(node)
@@ -137,7 +136,7 @@ def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
     return replace(entry, records=_records(draft, want, tuple((address, why) for _, address, why in found)), keep=unknown)
 
 
-def _ingress(draft: Draft, want: Want) -> Tuple[str, ...]:
+def _ingress(draft: Draft, want: Want) -> tuple[str, ...]:
     """Return the ingress nodes for this name.
 
     A node that has just returned waits, unless its address is still published or no other node is left.
@@ -157,10 +156,10 @@ def _ingress(draft: Draft, want: Want) -> Tuple[str, ...]:
     return tuple(node for node in draft.desired.ingress if node in chosen)
 
 
-def _records(draft: Draft, want: Want, reasons: Reasons) -> Tuple[Tuple[Record, str], ...]:
+def _records(draft: Draft, want: Want, reasons: Reasons) -> tuple[tuple[Record, str], ...]:
     want = _proxied(draft, want, [address for address, _ in reasons])
     ttl = AUTOMATIC if want.proxied else draft.ttl(want.ttl)
-    found: Dict[Record, str] = {}
+    found: dict[Record, str] = {}
     for address, why in reasons:
         found.setdefault(Record(want.name, type_of(address), address, ttl, want.proxied), why)
     return tuple(sorted(found.items()))
@@ -179,7 +178,7 @@ def _proxied(draft: Draft, want: Want, addresses: Sequence[str]) -> Want:
     return want
 
 
-def _draft_balancer(draft: Draft, want: Want, found: List[Tuple[str, str, str]]) -> Tuple[Tuple[Record, str], ...]:
+def _draft_balancer(draft: Draft, want: Want, found: list[tuple[str, str, str]]) -> tuple[tuple[Record, str], ...]:
     """Return Cloudflare's load balancer: its monitor, and one origin per address (nodes behind one router may share an address)."""
     if not found:
         return ()
@@ -190,7 +189,7 @@ def _draft_balancer(draft: Draft, want: Want, found: List[Tuple[str, str, str]])
     return ((Record(want.name, LOAD_BALANCER, value, ttl, want.proxied), "the ingress nodes are its origins"),)
 
 
-def effective(draft: Draft, key: Key) -> Tuple[Record, ...]:
+def effective(draft: Draft, key: Key) -> tuple[Record, ...]:
     """Return the records that will exist under a key after the change, as far as this cluster writes them."""
     entry = draft.entries.get(key)
     if entry is None or entry.withdrawn:
@@ -233,7 +232,7 @@ def _is_bare(draft: Draft, name: str) -> bool:
     return (name, ADDRESS) not in draft.entries and not draft.others.get(name)
 
 
-def _covering(draft: Draft, level: str, existing: set[str]) -> Optional[Key]:
+def _covering(draft: Draft, level: str, existing: set[str]) -> Key | None:
     """Return the wildcard that would answer for the name: the one at its nearest existing parent."""
     for above in _above(draft, level):
         if (f"*.{above}", ADDRESS) in draft.entries:
@@ -287,7 +286,7 @@ def _fill(draft: Draft, seed: Seedlist) -> None:
         # A member known by a node's bare name is relative to our domain.
         members = tuple((f"{member}." if "." in member else member, port) for member, port in reported.members)
         seed = replace(reported, name=seed.name, members=members)
-    targets: List[Tuple[str, int]] = []
+    targets: list[tuple[str, int]] = []
     unsure = False
     for member, port in seed.members:
         refused, for_now = _refusal(draft, host, member)
@@ -314,7 +313,7 @@ def _mute(draft: Draft, seed: Seedlist) -> str:
     return draft.desired.mute.get(seed.service, "") or ("" if reported is not None and reported.members else unheard)
 
 
-def _refusal(draft: Draft, host: str, member: str) -> Tuple[str, bool]:
+def _refusal(draft: Draft, host: str, member: str) -> tuple[str, bool]:
     """Return why clients would reject this member ("" when they accept it), and whether that may be temporary."""
     parent = parent_of(host)
     try:

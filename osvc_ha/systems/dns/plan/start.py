@@ -6,7 +6,6 @@ The rest of START is the same as FOLLOW: follow.py.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import List, Tuple
 
 from osvc_ha.cluster.our_resources import is_front
 from osvc_ha.cluster.types import Cluster
@@ -36,7 +35,7 @@ def await_majority(desired: Desired, changes: int) -> Plan:
     return (Step("await-majority", desired.config.domain, why, theirs=True),)
 
 
-def writer_of(config: Config, cluster: Cluster, verb: Verb) -> Tuple[bool, str]:
+def writer_of(config: Config, cluster: Cluster, verb: Verb) -> tuple[bool, str]:
     """Does this node write the records? If not, a sentence for the operator, where one helps.
 
     START means that OpenSVC chose this node. That holds also just after a peer's death, when the peer is still heard but reports no
@@ -66,7 +65,7 @@ def writer_of(config: Config, cluster: Cluster, verb: Verb) -> Tuple[bool, str]:
     return True, ""
 
 
-def with_ingress(config: Config, cluster: Cluster, problems: List[str]) -> Config:
+def with_ingress(config: Config, cluster: Cluster, problems: list[str]) -> Config:
     """Resolve ``auto`` to the one service with an osvc_ha HAProxy resource; to "" when there is none, or more than one."""
     if config.ingress != AUTO:
         return config

@@ -13,7 +13,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from enum import Enum
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.seedlist import Seedlist
 from osvc_ha.planner.types import Step
@@ -83,7 +83,7 @@ class Change:
 
     do: Do
     record: Record
-    before: Optional[Record] = None
+    before: Record | None = None
 
 
 @dataclass(frozen=True)
@@ -94,10 +94,10 @@ class Listing:
     lowest_ttl: the minimum that the zone accepts, in seconds. notes: warnings (for example a record that has lost our mark).
     """
 
-    ours: Tuple[Record, ...]
-    others: Tuple[Record, ...] = ()
+    ours: tuple[Record, ...]
+    others: tuple[Record, ...] = ()
     lowest_ttl: int = 1
-    notes: Tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -118,14 +118,14 @@ class Actual:
     """
 
     holds: bool = False
-    listing: Optional[Listing] = None
+    listing: Listing | None = None
     trouble: str = ""
     now: float = 0.0
-    addresses: Tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
     memory: Mapping[str, Turn] = field(default_factory=dict)
     written: str = ""
     reported: Mapping[str, Seedlist] = field(default_factory=dict)
-    calls_left: Optional[int] = None
+    calls_left: int | None = None
 
 
 def to_step(change: Change, why: str, cluster: str = "", written: str = "") -> Step:
@@ -147,7 +147,7 @@ def change_of(step: Step) -> Change:
     return Change(Do(step.do), _unpacked(reported["record"]), reported["before"] and _unpacked(reported["before"]))
 
 
-def origin_of(step: Step) -> Tuple[str, str]:
+def origin_of(step: Step) -> tuple[str, str]:
     """Return the cluster id and the write counter in a step."""
     reported = json.loads(step.payload)
     return str(reported["cluster"]), str(reported["written"])

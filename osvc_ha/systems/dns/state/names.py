@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import List, Tuple
 
 from osvc_ha.cluster.addresses import is_address
 from osvc_ha.cluster.alphabets import shown
@@ -136,17 +135,17 @@ def _plain(text: str) -> str:
 
 def txt(text: str) -> str:
     """Return a text as a TXT value: quoted strings of at most 255 characters."""
-    pieces: List[str] = [text[at : at + LONGEST_STRING] for at in range(0, len(text), LONGEST_STRING)] or [""]
+    pieces: list[str] = [text[at : at + LONGEST_STRING] for at in range(0, len(text), LONGEST_STRING)] or [""]
     return " ".join('"' + piece.replace("\\", "\\\\").replace('"', '\\"') + '"' for piece in pieces)
 
 
 # The keyword ``server``: one or several addresses of a primary.
 
-Server = Tuple[str, int]
+Server = tuple[str, int]
 PORT = 53
 
 
-def parse_servers(text: str) -> Tuple[Server, ...]:
+def parse_servers(text: str) -> tuple[Server, ...]:
     """Parse ``ns1.example.com, 192.0.2.1:5353, [2001:db8::1]:53, 2001:db8::1`` as (host, port) pairs. The default port is 53."""
     found = tuple(_server(word) for word in text.replace(",", " ").split())
     if not found:

@@ -11,7 +11,6 @@ removed again. An existing RRset without a mark is never taken over.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Optional, Tuple
 
 from . import Owner
 
@@ -21,7 +20,7 @@ ANY = "_any"
 # The maximum length of a name on the wire, in bytes (RFC 1035 3.1).
 LONGEST_NAME = 255
 
-Key = Tuple[str, str]
+Key = tuple[str, str]
 
 
 def mark(cluster_id: str) -> str:
@@ -36,7 +35,7 @@ def registry_name(name: str, type: str, zone: str) -> str:
     return ".".join(labels)
 
 
-def registered(name: str, type: str, zone: str) -> Optional[Key]:
+def registered(name: str, type: str, zone: str) -> Key | None:
     """Return the (name, type) that a registry entry marks; None for any other RRset."""
     inside = name[: -len(f".{SUBTREE}.{zone}")]
     if type != "TXT" or not in_registry(name, zone) or not inside:

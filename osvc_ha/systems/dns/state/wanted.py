@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, List, Tuple
+from typing import Any
 
 from osvc_ha.cluster.seedlist import Seedlist
 from osvc_ha.planner.types import Verb
@@ -31,7 +31,7 @@ class Publics:
     ask: read the addresses from this machine's interfaces, because its node has no label.
     """
 
-    addresses: Tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
     trouble: str = ""
     ask: bool = False
 
@@ -55,8 +55,8 @@ class Want:
     ttl: int
     whole: str
     empty: str = ""
-    nodes: Tuple[Tuple[str, str], ...] = ()
-    fixed: Tuple[str, ...] = ()
+    nodes: tuple[tuple[str, str], ...] = ()
+    fixed: tuple[str, ...] = ()
     follows_ingress: bool = False
     balanced: bool = False
     proxied: bool = False
@@ -88,14 +88,14 @@ class Desired:
     majority: bool = True
     alive: Mapping[str, bool] = field(default_factory=dict)
     publics: Mapping[str, Publics] = field(default_factory=dict)
-    wants: Tuple[Want, ...] = ()
-    seeds: Tuple[Seedlist, ...] = ()
+    wants: tuple[Want, ...] = ()
+    seeds: tuple[Seedlist, ...] = ()
     mute: Mapping[str, str] = field(default_factory=dict)
-    ingress: Tuple[str, ...] = ()
-    ingress_scope: Tuple[str, ...] = ()
-    problems: Tuple[str, ...] = ()
+    ingress: tuple[str, ...] = ()
+    ingress_scope: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
     unsure: bool = False
-    worked_out: List[Tuple[Actual, Any]] = field(default_factory=list, init=False, compare=False, repr=False)
+    worked_out: list[tuple[Actual, Any]] = field(default_factory=list, init=False, compare=False, repr=False)
 
 
 def family(type_: str) -> str:
@@ -103,7 +103,7 @@ def family(type_: str) -> str:
     return "address" if type_ in ("A", "AAAA", "CNAME", LOAD_BALANCER) else type_
 
 
-Key = Tuple[str, str]
+Key = tuple[str, str]
 
 
 def key_of(record: Record) -> Key:
@@ -121,7 +121,7 @@ class Entry:
     name: str
     family: str
     kind: Kind
-    records: Tuple[Tuple[Record, str], ...] = ()
+    records: tuple[tuple[Record, str], ...] = ()
     whole: str = ""
     keep: bool = False
     withdrawn: bool = False

@@ -15,9 +15,9 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Dict, FrozenSet, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -54,7 +54,7 @@ class Case:
     peer: str
     seconds: float = SECONDS
     spent: float = 0.0
-    snapshot: Optional[Path] = None
+    snapshot: Path | None = None
     remote: str = REMOTE
     program: str = PROGRAM
     drbdadm: str = "drbdadm"
@@ -67,7 +67,7 @@ class Question:
 
     def __init__(self, ask: Callable[[], Any]) -> None:
         self._ask = ask
-        self._thread: Optional[threading.Thread] = None
+        self._thread: threading.Thread | None = None
         self.answer: Any = None
 
     def run(self) -> None:
@@ -96,13 +96,13 @@ class Inquiry:
         self._eyes = witness.Eyes(case.snapshot, host)
         self._fenced = Fenced(case.resource, host, case.notes)
         self._lineage = lineage_of(case.resource, host, case.drbdadm)
-        self._witnesses: Dict[str, Question] = {}
-        self._outdating: Optional[Question] = None
+        self._witnesses: dict[str, Question] = {}
+        self._outdating: Question | None = None
         self._unanswered = Word.NOT_ASKED
         self._local = ""
         self._note = self._noted_here = False
 
-    def decide(self, seconds: float) -> Tuple[Answer, Evidence]:
+    def decide(self, seconds: float) -> tuple[Answer, Evidence]:
         """Check repeatedly, until nothing can change the answer or the time is up."""
         give_up = time.monotonic() + seconds
         while True:
@@ -119,7 +119,7 @@ class Inquiry:
                 self._outdating.run()
             self._host.sleep(EVERY)
 
-    def patience(self) -> Optional[float]:
+    def patience(self) -> float | None:
         """Return the seconds of this run; None when earlier runs for the same promotion have used them.
 
         The runs for a promotion share one deadline, so that the first can wait for a slow witness. Equal shares would each be too short.
@@ -144,7 +144,7 @@ class Inquiry:
         case = self._case
         disk = self._disk()
         trouble = ""
-        cluster: Optional[Cluster] = None
+        cluster: Cluster | None = None
         fenced: Noted = frozenset()
         ours: Noted = frozenset()
         try:
@@ -212,7 +212,7 @@ class Inquiry:
             peer = whereabouts(cluster, case.peer)
             self._outdating = Question(lambda: self._ask_peer(peer))
 
-    def _ask_witness(self, name: str, address: str) -> Optional[witness.Testimony]:
+    def _ask_witness(self, name: str, address: str) -> witness.Testimony | None:
         case = self._case
         words = [case.program, "drbd", "witness", case.resource, "--peer", case.peer, "--by", self._local]
         words += ["--lineage", str(self._lineage), "--seconds", f"{WITNESS_SECONDS:g}", *(["--note"] if self._note else [])]
@@ -247,7 +247,7 @@ class State:
     """Holds the state of the peer, as its drbdadm printed it."""
 
     role: str
-    disks: FrozenSet[str]
+    disks: frozenset[str]
     lineage: Lineage
 
 
@@ -278,7 +278,7 @@ def decide(case: Case, host: Host) -> Answer:
 def log(case: Case, found: Answer, evidence: Evidence, took: float, host: Host) -> None:
     """Write one line. If it cannot be written, the answer stays the same."""
     file = case.directory / f"{case.resource}.fence.log"
-    at = datetime.fromtimestamp(host.now(), timezone.utc).isoformat(timespec="milliseconds")
+    at = datetime.fromtimestamp(host.now(), UTC).isoformat(timespec="milliseconds")
     line = {"at": at, "took": round(took, 3), "code": found.code, "why": found.why, **asdict(evidence), "word": evidence.word.value}
     try:
         before = host.read(file, lossy=True) or ""

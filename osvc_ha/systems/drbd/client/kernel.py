@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 from weakref import WeakKeyDictionary
 
 from osvc_ha.host import Host
@@ -43,10 +42,10 @@ class Memory:
     """
 
     config: Config
-    shown: Optional[Configured] = None
-    shape: Optional[Shape] = None
+    shown: Configured | None = None
+    shape: Shape | None = None
     role_only: bool = False
-    files: Optional[Tuple[float, Optional[Configured], str]] = None
+    files: tuple[float, Configured | None, str] | None = None
 
     def changed(self) -> None:
         """drbdadm was run, which may have changed more than a role."""
@@ -67,7 +66,7 @@ def memory(config: Config, host: Host) -> Memory:
 
 def look_at_kernel(
     config: Config, versions: Versions, proc: str, states: bool, host: Host
-) -> Tuple[Optional[Resource], Optional[Configured], str]:
+) -> tuple[Resource | None, Configured | None, str]:
     """Return the resource, None when there is none of that name; what it runs with (not with ``states``); and why that is unknown, or "".
 
     proc: the text of /proc/drbd. states: for a step, of a resource that was looked at before. ObserveError when its role is unknown.
@@ -95,7 +94,7 @@ def look_at_kernel(
     return resource, shown, doubt
 
 
-def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
+def _show(config: Config, host: Host) -> tuple[Configured | None, str]:
     """Return what the kernel runs the resource with, or why that is unknown."""
     try:
         found = parse_show(output(ask(host, (config.drbdsetup, "show", config.res)), "drbdsetup show"), config.res)
@@ -109,7 +108,7 @@ def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
     return found, ""
 
 
-def _sizes(shown: Configured, host: Host) -> Dict[int, int]:
+def _sizes(shown: Configured, host: Host) -> dict[int, int]:
     """Map each minor to KiB. The kernel counts sectors of 512 bytes, whatever the disk has."""
     found = {}
     for minor in (minor for host in shown.hosts for minor in host.minors):
@@ -119,14 +118,14 @@ def _sizes(shown: Configured, host: Host) -> Dict[int, int]:
     return found
 
 
-def _by_events(config: Config, proc: str, host: Host) -> Optional[Resource]:
+def _by_events(config: Config, proc: str, host: Host) -> Resource | None:
     text = output(ask(host, (config.drbdsetup, "events2", "--now", "--statistics", config.res)), "drbdsetup events2")
     found = parse_events(text, config.res)
     memory(config, host).shape = same_shape(found) if found is not None else None
     return with_progress(found, parse_progress(proc)) if found is not None else None
 
 
-def _by_json(config: Config, host: Host) -> Optional[Resource]:
+def _by_json(config: Config, host: Host) -> Resource | None:
     done = ask(host, (config.drbdsetup, "status", "--json", config.res))
     if done.code == 10 or (done.code and "No such resource" in done.words):
         return None

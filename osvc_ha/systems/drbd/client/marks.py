@@ -12,9 +12,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -26,13 +25,13 @@ from osvc_ha.systems.drbd.state.status import render_split
 NOTES = Path("/var/lib/osvc_ha/drbd")
 LOCK_SECONDS = 2.0
 # (node, generation) of each.
-Noted = FrozenSet[Tuple[str, str]]
+Noted = frozenset[tuple[str, str]]
 
 
 class Fenced:
     """The nodes that are fenced from one resource, as this node has recorded them."""
 
-    def __init__(self, resource: str, host: Host, directory: Optional[Path] = None) -> None:
+    def __init__(self, resource: str, host: Host, directory: Path | None = None) -> None:
         folder = directory or NOTES
         self._file = folder / f"{resource}.fenced"
         self._lock = folder / f"{resource}.lock"
@@ -100,18 +99,18 @@ def lineage_of(resource: str, host: Host, drbdadm: str = "drbdadm") -> Lineage:
 class Marks:
     """The marks of a split brain and of a running resync. DRBD's handlers (hooks/drbd-*) and our own checks leave them."""
 
-    def __init__(self, config: Config, host: Host, directory: Optional[Path] = None) -> None:
+    def __init__(self, config: Config, host: Host, directory: Path | None = None) -> None:
         self.file = (directory or NOTES) / f"{config.res}.split-brain"
         self._resync = f"{config.runtime_dir}/{config.res}.resync-"
         self._host = host
 
-    def split(self) -> Optional[str]:
+    def split(self) -> str | None:
         """Return the text of the mark of a split brain, None without one. ObserveError when it exists and cannot be read."""
         return self._host.read(self.file, lossy=True)
 
     def note_split(self, known: bool) -> str:
         """Leave one; its text. ApplyError when it cannot be written."""
-        text = render_split(datetime.fromtimestamp(self._host.now(), timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ"), known)
+        text = render_split(datetime.fromtimestamp(self._host.now(), UTC).strftime("%Y-%m-%dT%H:%M:%SZ"), known)
         self._host.replace(self.file, text)
         return text
 
@@ -122,7 +121,7 @@ class Marks:
                 return
         self._host.remove(self.file)
 
-    def resyncing(self, volumes: Iterable[int]) -> Tuple[int, ...]:
+    def resyncing(self, volumes: Iterable[int]) -> tuple[int, ...]:
         """Return the volumes to which a resync has begun and, as far as DRBD's handlers reported, not ended."""
         return tuple(number for number in volumes if self._host.read(Path(f"{self._resync}{number}"), lossy=True) is not None)
 

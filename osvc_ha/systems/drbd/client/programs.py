@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed, Host
@@ -18,7 +17,7 @@ NOISE = re.compile(r"modinfo: |.*DRBD module version|.*you should .*upgrade|\s*$
 REMOTE = "ssh -o BatchMode=yes -o ConnectTimeout=3 {address}"
 
 
-def ask(host: Host, argv: Tuple[str, ...], seconds: float = SECONDS) -> Completed:
+def ask(host: Host, argv: tuple[str, ...], seconds: float = SECONDS) -> Completed:
     """Run a program that changes nothing. ObserveError when it is missing or hangs."""
     try:
         return host.run(argv, seconds)
@@ -44,7 +43,7 @@ def without_noise(done: Completed) -> str:
     return " ".join(lines)[-500:]
 
 
-def over(remote: str, address: str, command: str) -> Tuple[str, ...]:
+def over(remote: str, address: str, command: str) -> tuple[str, ...]:
     """Return the command line that runs a shell command on another node. remote: words in which ``{address}`` stands for the node."""
     program, *words = (word.format(address=address) for word in shlex.split(remote))
     return (program, *(find_key_options() if remote == REMOTE else ()), *words, command)

@@ -10,7 +10,6 @@ import shutil
 import stat
 from collections.abc import Callable
 from pathlib import Path
-from typing import List, Optional, Tuple, TypeVar
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed, Host
@@ -107,7 +106,6 @@ def _private(file: Path) -> str:
     return ""
 
 
-T = TypeVar("T")
 RELEASE = Path("/proc/sys/kernel/osrelease")
 NO_RESOURCES = "no resources defined"
 # For so long a process need not ask again: one START of an agent checks several times.
@@ -118,9 +116,9 @@ class Doubts:
     """What could not be read. A doubt forbids a promotion; only an unknown role forbids a demotion too."""
 
     def __init__(self) -> None:
-        self.sentences: List[str] = []
+        self.sentences: list[str] = []
 
-    def ask(self, question: Callable[[], T]) -> Optional[T]:
+    def ask[T](self, question: Callable[[], T]) -> T | None:
         """Return the answer, or None and a doubt."""
         try:
             return question()
@@ -186,7 +184,7 @@ def versions(proc: str, host: Host, drbdadm: str = "drbdadm") -> Versions:
     return Versions(loaded=False, release=(host.read(RELEASE, lossy=True) or "").strip(), said=reason)
 
 
-def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[Optional[Configured], str]:
+def _configuration(config: Config, proc: str, host: Host, again: bool) -> tuple[Configured | None, str]:
     """Return the resource by `drbdadm dump`, and why drbdadm rejects the files, or "": one broken file fails every resource.
 
     again: the last answer will do, however old. ObserveError when drbdadm does not run.
@@ -205,7 +203,7 @@ def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[
     return found, trouble
 
 
-def _marked(marks: Marks, text: Optional[str], resource: Optional[Resource], dropped: str) -> Tuple[Optional[Split], Tuple[int, ...]]:
+def _marked(marks: Marks, text: str | None, resource: Resource | None, dropped: str) -> tuple[Split | None, tuple[int, ...]]:
     """Return the marks after this check: it leaves one where it sees a split brain, and removes those that no longer hold."""
     resyncing = marks.resyncing(volume.number for volume in resource.volumes) if resource else ()
     if resource is not None and all_same(resource):
@@ -224,7 +222,7 @@ def _marked(marks: Marks, text: Optional[str], resource: Optional[Resource], dro
     return found, resyncing
 
 
-def _dropped(config: Config, resource: Optional[Resource], host: Host) -> str:
+def _dropped(config: Config, resource: Resource | None, host: Host) -> str:
     if resource is None or not any(peer.connection == STANDALONE for peer in resource.copies):
         return ""
     try:
@@ -235,16 +233,14 @@ def _dropped(config: Config, resource: Optional[Resource], host: Host) -> str:
     return parse_reason(log, config.res, tuple(volume.minor for volume in resource.volumes))
 
 
-def _metadata(
-    config: Config, resource: Optional[Resource], configured: Optional[Configured], local: str, host: Host
-) -> Tuple[Metadata, ...]:
+def _metadata(config: Config, resource: Resource | None, configured: Configured | None, local: str, host: Host) -> tuple[Metadata, ...]:
     """Only before `up`, and of disks that are not UpToDate. Not of a Primary: a failed disk would hang whoever reads it."""
     here = next((host for host in configured.hosts if host.host == local), None) if configured else None
     if here is None or (resource is not None and (resource.primary or all(volume.disk == UP_TO_DATE for volume in resource.volumes))):
         return ()
     disks = dict(zip(here.numbers, here.disks)) if here.numbers else dict(enumerate(here.disks))
     numbers = [volume.number for volume in resource.volumes] if resource else list(disks)
-    found: List[Metadata] = []
+    found: list[Metadata] = []
     for number in numbers:
         if disks.get(number, "") == NO_DISK or (resource is None and not disks[number]):
             continue

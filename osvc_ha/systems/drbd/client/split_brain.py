@@ -14,11 +14,10 @@ import os
 import re
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Dict, List, Optional, Sequence, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import durable
@@ -104,7 +103,7 @@ def _write(sink: int, chunk: bytes, at: int) -> None:
         done += os.pwrite(sink, chunk[done:], at + done)
 
 
-def name_files(directory: Path, res: str, node: str, stamp: str, number: int) -> Tuple[Path, Path]:
+def name_files(directory: Path, res: str, node: str, stamp: str, number: int) -> tuple[Path, Path]:
     """Return the files for a volume: its image, and a description beside it."""
     image = directory / f"{res}-{number}-{node}-{stamp}.img"
     return image, image.with_suffix(".json")
@@ -156,7 +155,7 @@ def connect_there(config: Config, node: str, remote: str, host: Host) -> str:
     return done.words if done.code else ""
 
 
-def given(words: Sequence[str]) -> Tuple[Optional[Generations], ...]:
+def given(words: Sequence[str]) -> tuple[Generations | None, ...]:
     """Return the identifiers that a person copied from the other node. ConfigError for anything but a line of get-gi."""
     found = tuple(parse_identifiers(word) for word in words)
     for word, generation in zip(words, found):
@@ -181,14 +180,14 @@ def _questions(config: Config, actual: Actual, node: str, peer: str) -> str:
     return "; ".join(lines)
 
 
-def _disks(actual: Actual, node: str) -> List[Tuple[int, str]]:
-    of: Optional[OnHost] = next((host for host in actual.configured.hosts if host.host == node), None) if actual.configured else None
+def _disks(actual: Actual, node: str) -> list[tuple[int, str]]:
+    of: OnHost | None = next((host for host in actual.configured.hosts if host.host == node), None) if actual.configured else None
     return list(enumerate(of.disks)) if of else []
 
 
 def _side(node: str, config: Config, text: str, actual: Actual) -> Side:
-    parts: Dict[Tuple[str, str], List[str]] = {}
-    current: List[str] = []
+    parts: dict[tuple[str, str], list[str]] = {}
+    current: list[str] = []
     for line in text.splitlines():
         mark = MARK.match(line)
         if mark:
@@ -216,10 +215,10 @@ def _filled(side: Side, resource: Resource) -> Side:
     )
 
 
-def _superblock(lines: List[str]) -> Superblock:
+def _superblock(lines: list[str]) -> Superblock:
     try:
         return parse_superblock(base64.b64decode("".join(lines)))
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return Superblock()
 
 
@@ -234,7 +233,7 @@ class Resolver:
         self._tell = tell
         self._host = host
 
-    def do(self, step: Step, victim: Side) -> List[str]:
+    def do(self, step: Step, victim: Side) -> list[str]:
         """Return one step; sentences about it. ApplyError with the program's message."""
         config = self._config
         host = self._host
@@ -253,12 +252,12 @@ class Resolver:
             return [f"{self._keep} did not connect ({wrong}); run there: drbdadm connect {config.res}"] if wrong else []
         return []
 
-    def _save(self, directory: Path, victim: Side) -> List[str]:
+    def _save(self, directory: Path, victim: Side) -> list[str]:
         resource = self._actual.resource
         configured = self._actual.configured
         assert resource is not None and configured is not None
         here = next(host for host in configured.hosts if host.host == self._actual.local)
-        stamp = datetime.fromtimestamp(self._host.now(), timezone.utc).strftime("%Y%m%dT%H%M%SZ")
+        stamp = datetime.fromtimestamp(self._host.now(), UTC).strftime("%Y%m%dT%H%M%SZ")
         lines = []
         for at, volume in enumerate(resource.volumes):
             image, note = name_files(directory, resource.name, self._actual.local, stamp, volume.number)
@@ -293,7 +292,7 @@ class Resolver:
             self._host.sleep(EVERY)
 
 
-def moving(resource: Optional[Resource], otherwise: str) -> Tuple[str, float]:
+def moving(resource: Resource | None, otherwise: str) -> tuple[str, float]:
     """Return the resync or verify that is running, and how many percent are done."""
     for peer in resource.peers if resource else ():
         for volume in peer.volumes:

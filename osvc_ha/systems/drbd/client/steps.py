@@ -7,7 +7,6 @@ import re
 import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -84,7 +83,7 @@ def _shared(config: Config, text: str, others: str, host: Host) -> str:
     return f"device {config.device}" if what == "device" else what
 
 
-def _others(config: Config, host: Host) -> Dict[str, str]:
+def _others(config: Config, host: Host) -> dict[str, str]:
     """Map name to text of the resources that stay when ours is written. Empty while drbdadm rejects the files: ours may be the repair."""
     done = host.run((config.drbdadm, "dump"), SECONDS)
     found = {match.group(1): match.group(0) for match in RESOURCE.finditer("" if done.code else done.out)}
@@ -230,7 +229,7 @@ def _is_held(done: Completed) -> bool:
     return HELD in done.words or "held open" in done.words
 
 
-def holders(minors: Tuple[int, ...], host: Host) -> Tuple[Holder, ...]:
+def holders(minors: tuple[int, ...], host: Host) -> tuple[Holder, ...]:
     """Return who has these devices open: mounts in any namespace, swap, devices on top, and processes."""
     stacked = {minor: host.names(Path(f"/sys/block/drbd{minor}/holders")) for minor in minors}
     found = list(stacked_on(stacked) + swaps_of(host.read(Path("/proc/swaps")) or "", minors))
@@ -242,7 +241,7 @@ def holders(minors: Tuple[int, ...], host: Host) -> Tuple[Holder, ...]:
     return (*dict.fromkeys(found), *_processes(minors, host))
 
 
-def _processes(minors: Tuple[int, ...], host: Host) -> Tuple[Holder, ...]:
+def _processes(minors: tuple[int, ...], host: Host) -> tuple[Holder, ...]:
     """By `find`, which reads all links of all processes in one go, and is installed everywhere."""
     tests = [word for minor in minors for word in ("-o", "-lname", f"/dev/drbd{minor}")][1:]
     with contextlib.suppress(ApplyError):

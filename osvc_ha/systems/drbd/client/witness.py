@@ -7,7 +7,7 @@ import shlex
 import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.agents.sources.surroundings import load_cluster
 from osvc_ha.cluster.types import Cluster
@@ -35,11 +35,11 @@ class Eyes:
     text is compared, not its time, so no clock matters.
     """
 
-    def __init__(self, snapshot: Optional[Path], host: Host) -> None:
+    def __init__(self, snapshot: Path | None, host: Host) -> None:
         self._snapshot = snapshot
         self._host = host
         self._text = host.read(snapshot) if snapshot else None
-        self._written: Optional[float] = None
+        self._written: float | None = None
         self._feed: Any = None
 
     def look(self) -> Cluster:
@@ -84,7 +84,7 @@ class Testimony:
     node: str
     hears_peer: bool
     hears_us: bool
-    fenced: Tuple[Tuple[str, str], ...] = ()
+    fenced: tuple[tuple[str, str], ...] = ()
     noted: bool = False
 
 
@@ -111,7 +111,7 @@ def written(answer: Testimony) -> str:
     return json.dumps(asdict(answer))
 
 
-def read(text: str) -> Optional[Testimony]:
+def read(text: str) -> Testimony | None:
     """Read the record from the output of a remote shell, which may hold banners and warnings of ssh too. None without an answer."""
     for line in reversed(text.splitlines()):
         try:
@@ -119,7 +119,7 @@ def read(text: str) -> Optional[Testimony]:
             fenced = tuple((str(node), str(generation)) for node, generation in found["fenced"])
             if all(type(found[name]) is bool for name in ("hears_peer", "hears_us", "noted")):
                 return Testimony(str(found["node"]), found["hears_peer"], found["hears_us"], fenced, found["noted"])
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             continue
     return None
 
@@ -134,7 +134,7 @@ REMOTE_SECONDS = 10.0
 class Reach:
     """How to find and ask the other nodes."""
 
-    snapshot: Optional[Path]
+    snapshot: Path | None
     remote: str
     program: str
 
@@ -150,7 +150,7 @@ def refusal(config: Config, local: str, host: Host) -> str:
     return f"{why}: connect the nodes, and the end of the resync removes it"
 
 
-def unfence(resource: str, nodes: Tuple[str, ...], notes: Path, reach: Optional[Reach], host: Host) -> Tuple[str, ...]:
+def unfence(resource: str, nodes: tuple[str, ...], notes: Path, reach: Reach | None, host: Host) -> tuple[str, ...]:
     """Remove the fence here, then (unless ``reach`` is None) on every other node. Returns a sentence for each node where it failed.
 
     A failure does no harm: the generation of the data shows that the record is old (marks.py), and the mark of a split brain is removed

@@ -6,7 +6,7 @@ import importlib
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Optional, TypeVar
+from typing import Any
 
 import click
 
@@ -15,9 +15,6 @@ from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.config import node_name
 
 from .reaching import reaching
-
-F = TypeVar("F", bound=Callable[..., Any])
-
 
 # Imported only when they are called, because DRBD waits for its handlers.
 FOR_PEOPLE = {
@@ -36,7 +33,7 @@ class Group(click.Group):
         """Return those for people first."""
         return [*FOR_PEOPLE, *super().list_commands(ctx)]
 
-    def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import the module that holds it."""
         if cmd_name not in FOR_PEOPLE:
             return super().get_command(ctx, cmd_name)
@@ -50,7 +47,7 @@ def command() -> None:
     """Show, check and repair DRBD resources."""
 
 
-def seen_by(function: F) -> F:
+def seen_by[F: Callable[..., Any]](function: F) -> F:
     """Add --snapshot, --notes: other places for the state of the cluster and the records of fenced nodes."""
     noted = "Where fenced nodes are recorded."
     function = click.option("--notes", type=click.Path(path_type=Path), default="/var/lib/osvc_ha/drbd", help=noted)(function)
@@ -66,7 +63,7 @@ def seen_by(function: F) -> F:
 @seen_by
 @reaching
 def fence_peer(
-    resource: str, peer: str, seconds: float, directory: Path, snapshot: Optional[Path], notes: Path, remote: str, program: str
+    resource: str, peer: str, seconds: float, directory: Path, snapshot: Path | None, notes: Path, remote: str, program: str
 ) -> int:
     """DRBD 8.4's fence-peer handler: may RESOURCE continue without its peer?
 
@@ -106,7 +103,7 @@ def fence_peer(
 @click.option("--seconds", default=3.0, help="Wait so long for the peer to be dead.")
 @click.option("--note", is_flag=True, help="Record the peer as fenced, if it is dead and the node that asks is not fenced itself.")
 @seen_by
-def testify(resource: str, peer: str, by: str, lineage: str, seconds: float, note: bool, snapshot: Optional[Path], notes: Path) -> None:
+def testify(resource: str, peer: str, by: str, lineage: str, seconds: float, note: bool, snapshot: Path | None, notes: Path) -> None:
     """Answer the fence-peer handler of another node, as JSON: which nodes this one hears, and which are fenced from RESOURCE."""
     from osvc_ha.host import Host
     from osvc_ha.systems.drbd.client import witness
@@ -134,7 +131,7 @@ def unfence(
     nodes: tuple[str, ...],
     here: bool,
     resynced: bool,
-    snapshot: Optional[Path],
+    snapshot: Path | None,
     notes: Path,
     remote: str,
     program: str,

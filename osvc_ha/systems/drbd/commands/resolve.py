@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime, timezone
-from typing import Optional, Tuple
+from datetime import UTC, datetime
 
 import click
 
@@ -34,7 +33,7 @@ from .reaching import reaching
 @reaching
 @shape.output_as_lines
 def command(
-    res: str, keep: str, save: str, peer_gi: Tuple[str, ...], patience: float, yes: bool, dry_run: bool, remote: str, program: str
+    res: str, keep: str, save: str, peer_gi: tuple[str, ...], patience: float, yes: bool, dry_run: bool, remote: str, program: str
 ) -> None:
     """Discard this node's data and copy it from NODE, after a split brain of RES.
 
@@ -152,7 +151,7 @@ def _show(ours: Side, theirs: Side, keep: str) -> None:
         click.echo(f"{theirs.node} could not be asked: {theirs.trouble}")
 
 
-def _written(found: Optional[Superblock]) -> str:
+def _written(found: Superblock | None) -> str:
     if found is None or found.written is None:
         return f"unknown ({found.kind})" if found and found.kind else "unknown"
-    return datetime.fromtimestamp(found.written, timezone.utc).isoformat(timespec="seconds").replace("+00:00", "Z")
+    return datetime.fromtimestamp(found.written, UTC).isoformat(timespec="seconds").replace("+00:00", "Z")

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Tuple, TypeVar
+from typing import Any
 
 import click
 
@@ -18,13 +18,12 @@ from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.config import RESOURCE, Config, node_name
 from osvc_ha.systems.drbd.state import Desired
 
-F = TypeVar("F", bound=Callable[..., Any])
 # Without a terminal, a line at most this often.
 LINE_SECONDS = 5.0
 Tell = Callable[[str, float], None]
 
 
-def confirmed(function: F) -> F:
+def confirmed[F: Callable[..., Any]](function: F) -> F:
     """Add --yes and --dry-run."""
     function = shape.dry_run(function)
     return click.option("--yes", is_flag=True, help="Do it without asking. Without a terminal and without this, it is only shown.")(
@@ -73,7 +72,7 @@ def progress() -> Iterator[Tell]:
             task = bar.add_task("", total=100.0)
             yield lambda words, done: bar.update(task, description=words, completed=max(done, 0.0))
         return
-    last: Tuple[str, float] = ("", 0.0)
+    last: tuple[str, float] = ("", 0.0)
 
     def line(words: str, done: float) -> None:
         nonlocal last
@@ -85,6 +84,6 @@ def progress() -> Iterator[Tell]:
     yield line
 
 
-def local_host() -> Tuple[Host, str]:
+def local_host() -> tuple[Host, str]:
     """Return this machine, and its name."""
     return Host(), local_name()

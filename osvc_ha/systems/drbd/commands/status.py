@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Tuple
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 DOWN = 1
 FILE = ".res"
-Rows = Tuple[dict[str, Any], int]
+Rows = tuple[dict[str, Any], int]
 
 
 @click.command()
@@ -50,7 +50,7 @@ def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bo
     ctx.exit(worst)
 
 
-def _look(names: Tuple[str, ...], config_dir: str, host: Host) -> Rows:
+def _look(names: tuple[str, ...], config_dir: str, host: Host) -> Rows:
     local = local_name()
     worst = 0
     rows = []
@@ -72,7 +72,7 @@ def _look(names: Tuple[str, ...], config_dir: str, host: Host) -> Rows:
     return {"node": local, "resources": rows}, worst
 
 
-def _names(config_dir: str, host: Host) -> Tuple[str, ...]:
+def _names(config_dir: str, host: Host) -> tuple[str, ...]:
     """Of the files and of the kernel. Of files that drbdadm cannot read, by their names."""
     reported = ask(host, ("drbdadm", "sh-resources"))
     found = set(reported.out.split())
@@ -142,7 +142,7 @@ def _fill(console: Console, document: dict[str, Any]) -> None:
         console.print(f"no DRBD resource on {document['node']}")
 
 
-def _volume_cells(volumes: list[dict[str, Any]]) -> Tuple[str, str]:
+def _volume_cells(volumes: list[dict[str, Any]]) -> tuple[str, str]:
     return " ".join(volume["device"] for volume in volumes), " ".join(volume["disk"] for volume in volumes)
 
 

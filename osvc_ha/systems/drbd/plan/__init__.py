@@ -46,7 +46,6 @@ Theory.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Optional
 
 from osvc_ha.cluster.addresses import address_of, refuse_loopback
 from osvc_ha.cluster.types import Cluster, Object
@@ -97,7 +96,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     )
 
 
-def _is_unused(cluster: Cluster, service: Optional[Object], node: str) -> bool:
+def _is_unused(cluster: Cluster, service: Object | None, node: str) -> bool:
     """Alive, and never provisioned. A node that is being provisioned will connect soon, and is waited for."""
     instance = service.instances.get(node) if service else None
     alive = node in cluster.alive()

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Optional, Tuple
-
 from osvc_ha.systems.drbd.state import PRIMARY, RECEIVING, UP_TO_DATE, VERIFYING, Actual, Peer, PeerVolume, Resource
 
 from .requirements import is_majority
@@ -40,7 +38,7 @@ def is_good(resource: Resource) -> bool:
     return bool(resource.volumes) and all(volume.disk == UP_TO_DATE for volume in resource.volumes)
 
 
-def source(resource: Resource) -> Optional[Peer]:
+def source(resource: Resource) -> Peer | None:
     """Return a connected peer whose disks are all UpToDate."""
     good = (peer for peer in resource.peers if peer.connected and peer.volumes)
     return next((peer for peer in good if all(volume.disk == UP_TO_DATE for volume in peer.volumes)), None)
@@ -65,17 +63,17 @@ def _majority_here(actual: Actual) -> bool:
     return actual.versions.nine and copies > 0 and all(is_majority(quorum, copies) for quorum in quorums)
 
 
-def receiving(resource: Resource) -> Tuple[Tuple[Peer, PeerVolume], ...]:
+def receiving(resource: Resource) -> tuple[tuple[Peer, PeerVolume], ...]:
     """Return the resyncs to this node."""
     return tuple((peer, volume) for peer in resource.peers for volume in peer.volumes if volume.replication in RECEIVING)
 
 
-def is_asking(resource: Resource, disk: str, quorum: Optional[bool] = None) -> bool:
+def is_asking(resource: Resource, disk: str, quorum: bool | None = None) -> bool:
     """When a Primary is lost, the survivors of DRBD 9 ask each other first, and are UpToDate or Outdated afterwards."""
     return disk == "Consistent" and (bool(quorum) or any(peer.connected for peer in resource.copies))
 
 
-def disk_way(resource: Resource, disk: str, quorum: Optional[bool] = None) -> str:
+def disk_way(resource: Resource, disk: str, quorum: bool | None = None) -> str:
     """Return what makes a disk in this state UpToDate. quorum: of the volume, None when it is unknown."""
     words = ASKING if is_asking(resource, disk, quorum) else DISK_WAYS.get(disk, "see drbdadm status {res}")
     return words.format(res=resource.name)

@@ -28,7 +28,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Tuple
 
 OUTDATED = 4
 FENCED = 7
@@ -67,12 +66,12 @@ class Evidence:
     local: str
     peer: str
     local_disk: str
-    nodes: Tuple[str, ...] = ()
-    alive: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
+    alive: tuple[str, ...] = ()
     trouble: str = ""
-    witnesses: Tuple[Witness, ...] = ()
+    witnesses: tuple[Witness, ...] = ()
     word: Word = Word.NOT_ASKED
-    fenced: Tuple[str, ...] = ()
+    fenced: tuple[str, ...] = ()
     noted: bool = False
 
 

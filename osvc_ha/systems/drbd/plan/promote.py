@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Dict, Optional
 
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.drbd.state import CONNECTED, PRIMARY, STANDALONE, UP_TO_DATE, Actual, Desired, Peer, Resource
@@ -69,7 +68,7 @@ def _peers_refusal(actual: Actual, desired: Desired, resource: Resource) -> str:
     return ""
 
 
-def _split(actual: Actual, desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _split(actual: Actual, desired: Desired, resource: Resource) -> Outlook | None:
     """The mark of a split brain. One that our own connect has left does not refuse yet: the peer is alive, and connects any moment."""
     why = split_refusal(actual, resource, desired.config.allow_promote_alone)
     if not why or actual.split is None:
@@ -102,7 +101,7 @@ def still_fenced(node: str, res: str) -> str:
     return f"{node} was fenced from {res} and not resynced since, so its data is old"
 
 
-def fenced_notes(actual: Actual, resource: Resource) -> Dict[str, str]:
+def fenced_notes(actual: Actual, resource: Resource) -> dict[str, str]:
     """Return the nodes that are recorded as fenced (fence_peer.py, 3) although all copies are identical: a sentence for each, with the way
     out.
 
@@ -114,7 +113,7 @@ def fenced_notes(actual: Actual, resource: Resource) -> Dict[str, str]:
     return {name: f"{name} {why}; run osvc-ha drbd unfence {resource.name} {name}" for name in sorted(names)}
 
 
-def _disks(actual: Actual, desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _disks(actual: Actual, desired: Desired, resource: Resource) -> Outlook | None:
     bad = [volume for volume in resource.volumes if volume.disk != UP_TO_DATE and not volume.client]
     if not bad:
         return _without_disk(actual, resource)
@@ -139,7 +138,7 @@ def _disks(actual: Actual, desired: Desired, resource: Resource) -> Optional[Out
     return Outlook(Kind.CONNECTING if curable and coming else Kind.REFUSED, why)
 
 
-def _without_disk(actual: Actual, resource: Resource) -> Optional[Outlook]:
+def _without_disk(actual: Actual, resource: Resource) -> Outlook | None:
     """A diskless node (DRBD 9) writes to the disks of others, so one of them has to be connected and UpToDate."""
     for number in (volume.number for volume in resource.volumes if volume.client):
         if not any(
@@ -151,7 +150,7 @@ def _without_disk(actual: Actual, resource: Resource) -> Optional[Outlook]:
     return None
 
 
-def _dead_writer(desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _dead_writer(desired: Desired, resource: Resource) -> Outlook | None:
     """The cluster may notice a dead node before DRBD's own time-out does."""
     names = " ".join(peer.name for peer in resource.peers if peer.role == PRIMARY)
     if not names:
@@ -160,7 +159,7 @@ def _dead_writer(desired: Desired, resource: Resource) -> Optional[Outlook]:
     return Outlook(Kind.CONNECTING, f"{why}; stop the service there, or set connect_timeout longer than DRBD's timeout and ping-timeout")
 
 
-def _unfinished_resync(actual: Actual, desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _unfinished_resync(actual: Actual, desired: Desired, resource: Resource) -> Outlook | None:
     """The mark outlives the resync if DRBD's handler was killed. It counts until all copies are seen to be identical."""
     if not actual.resyncing or all_same(resource):
         return None
@@ -170,7 +169,7 @@ def _unfinished_resync(actual: Actual, desired: Desired, resource: Resource) -> 
     return Outlook(Kind.REFUSED, f"{what}; connect the node it came from, or, if the data is known to be good, remove {files}")
 
 
-def _disconnected(actual: Actual, desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _disconnected(actual: Actual, desired: Desired, resource: Resource) -> Outlook | None:
     """A peer that is not connected may be writing, or may have newer data."""
     if desired.config.allow_promote_alone:
         return _overridden(actual, desired, resource)
@@ -196,7 +195,7 @@ def _disconnected(actual: Actual, desired: Desired, resource: Resource) -> Optio
     return None
 
 
-def _overridden(actual: Actual, desired: Desired, resource: Resource) -> Optional[Outlook]:
+def _overridden(actual: Actual, desired: Desired, resource: Resource) -> Outlook | None:
     """allow_promote_alone overrides our rules, not the fence-peer handler that 8.4 asks besides."""
     asks = not actual.versions.nine and actual.configured is not None and actual.configured.fencing != "dont-care"
     for peer in resource.peers if asks else ():

@@ -7,7 +7,6 @@ for each kernel (drbd-dkms), so a new kernel may come without it.
 from __future__ import annotations
 
 import re
-from typing import Optional, Tuple
 
 from osvc_ha.systems.drbd.state import Actual, Configured, Desired, Versions
 
@@ -54,7 +53,7 @@ def module_command(release: str) -> str:
     return OF_NINE
 
 
-def judged(versions: Versions, node: str, agent: str = "") -> Tuple[str, str]:
+def judged(versions: Versions, node: str, agent: str = "") -> tuple[str, str]:
     """For `osvc-ha doctor`: what this node has, and the command that repairs it or "". agent: 2.1, 3, or ""."""
     if versions.missing:
         return no_module(versions, node), module_command(versions.release)
@@ -112,7 +111,7 @@ def protection_refusal(actual: Actual, desired: Desired) -> str:
     return _fencing_refusal(configured, running, config.res, actual.versions.nine)
 
 
-def _quorum_refusal(configured: Configured, running: Optional[Configured], res: str) -> str:
+def _quorum_refusal(configured: Configured, running: Configured | None, res: str) -> str:
     """Only nodes with a disk count; a diskless one only breaks ties."""
     if not is_majority(configured.quorum, configured.copies):
         why = f"{res} has quorum {configured.quorum} with {configured.copies} disks, so two separated groups of nodes could both write"
@@ -129,7 +128,7 @@ def is_majority(quorum: str, copies: int) -> bool:
     return quorum.isascii() and quorum.isdigit() and 2 * int(quorum) > copies
 
 
-def _fencing_refusal(configured: Configured, running: Optional[Configured], res: str, nine: bool) -> str:
+def _fencing_refusal(configured: Configured, running: Configured | None, res: str, nine: bool) -> str:
     setting = QUORUM_OF_NINE if nine else "`fencing resource-and-stonith` and a fence-peer handler"
     way = f"; set {setting}, or let render=true write the .res; then run drbdadm adjust {res}"
     if configured.fencing == "dont-care":
@@ -145,7 +144,7 @@ def _fencing_refusal(configured: Configured, running: Optional[Configured], res:
     return ""
 
 
-def config_notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def config_notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the risky settings in the files, one sentence each."""
     configured = actual.configured
     if configured is None:
@@ -161,7 +160,7 @@ def config_notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*lines, *_quorum_notes(actual, configured), *_differences(actual, desired))
 
 
-def _quorum_notes(actual: Actual, configured: Configured) -> Tuple[str, ...]:
+def _quorum_notes(actual: Actual, configured: Configured) -> tuple[str, ...]:
     lines = []
     handler = configured.handlers.get("fence-peer", "")
     if actual.versions.nine and OUR_HANDLER in handler and configured.fencing != "dont-care":
@@ -178,7 +177,7 @@ def _quorum_notes(actual: Actual, configured: Configured) -> Tuple[str, ...]:
     return tuple(lines)
 
 
-def _differences(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def _differences(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Between the kernel and the file: an edit that was never applied, or a change by hand."""
     configured = actual.configured
     running = actual.running

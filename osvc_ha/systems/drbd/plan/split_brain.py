@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.drbd.state import CONNECTED, RECEIVING, SENDING, STANDALONE, UP_TO_DATE, Actual, Peer, Resource, Split
@@ -67,10 +66,10 @@ class Side:
     node: str
     role: str = ""
     connection: str = ""
-    disks: Tuple[str, ...] = ()
-    generations: Tuple[Optional[Generations], ...] = ()
-    superblocks: Tuple[Superblock, ...] = ()
-    out_of_sync: Optional[int] = None
+    disks: tuple[str, ...] = ()
+    generations: tuple[Generations | None, ...] = ()
+    superblocks: tuple[Superblock, ...] = ()
+    out_of_sync: int | None = None
     trouble: str = ""
 
 
@@ -86,7 +85,7 @@ class Way(Enum):
 class Opinion:
     """The way, and the reason for it in one sentence; or why there is none (``way`` None)."""
 
-    way: Optional[Way]
+    way: Way | None
     why: str
 
 
@@ -184,7 +183,7 @@ def steps(actual: Actual, keep: str, way: Way, save: str, keep_waits: bool) -> P
     return tuple(found)
 
 
-def peer_of(resource: Resource, node: str) -> Optional[Peer]:
+def peer_of(resource: Resource, node: str) -> Peer | None:
     """Return the connection to that node."""
     return next((peer for peer in resource.peers if peer.name == node), None)
 
@@ -199,7 +198,7 @@ class Course(Enum):
     WRONG = "wrong"
 
 
-def course(resource: Optional[Resource], keep: str) -> Course:
+def course(resource: Resource | None, keep: str) -> Course:
     """Return where it stands, as this node sees it."""
     peer = peer_of(resource, keep) if resource else None
     if resource is None or peer is None or peer.connection == STANDALONE:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Optional
-
 from osvc_ha.planner.types import Plan, Step, Verb
 from osvc_ha.systems.drbd.config import GUARD
 from osvc_ha.systems.drbd.state import PRIMARY, STANDALONE, Actual, Desired, Resource
@@ -45,7 +43,7 @@ def plan_start(actual: Actual, desired: Desired) -> Plan:
     return (*begun, *((resolve(desired, wrong),) if wrong else _promote(actual, desired, resource)))
 
 
-def write_config(actual: Actual, desired: Desired) -> Optional[Step]:
+def write_config(actual: Actual, desired: Desired) -> Step | None:
     """Return the step that writes the .res, where that is our task and the file differs. A file of somebody else is never overwritten."""
     config = desired.config
     if not config.render:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import List, Tuple
-
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.drbd.state import (
     CONNECTED,
@@ -25,7 +23,7 @@ from .requirements import config_notes, config_refusal, doubt_refusal, protectio
 from .split_brain import split_refusal
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return warnings of the resource: what is wrong although there is nothing to do now."""
     resource = actual.resource
     found = _refusals(actual, desired)
@@ -36,17 +34,17 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*found, *config_notes(actual, desired))
 
 
-def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return why a copy is not current, or not in use."""
     return tuple(_resource_notes(actual, actual.resource)) if actual.resource else ()
 
 
-def _refusals(actual: Actual, desired: Desired) -> List[str]:
+def _refusals(actual: Actual, desired: Desired) -> list[str]:
     found = (doubt_refusal(actual, desired), config_refusal(actual, desired), protection_refusal(actual, desired))
     return [line for line in found if line]
 
 
-def _resource_notes(actual: Actual, resource: Resource) -> List[str]:
+def _resource_notes(actual: Actual, resource: Resource) -> list[str]:
     lines = []
     if resource.suspended:
         lines.append(f"all I/O of {resource.name} is frozen ({resource.suspended}) until the peer is back or fenced")
@@ -62,12 +60,12 @@ def _resource_notes(actual: Actual, resource: Resource) -> List[str]:
     return lines + _two_primaries(resource)
 
 
-def _two_primaries(resource: Resource) -> List[str]:
+def _two_primaries(resource: Resource) -> list[str]:
     roles = [resource.role, *(peer.role for peer in resource.peers)]
     return [f"{resource.name} has two Primaries; stop the service on one of them now"] if roles.count(PRIMARY) > 1 else []
 
 
-def _peer_notes(actual: Actual, resource: Resource, peer: Peer) -> List[str]:
+def _peer_notes(actual: Actual, resource: Resource, peer: Peer) -> list[str]:
     if peer.client:
         return [tiebreaker_away(resource, peer)] if not peer.connected else []
     if peer.connection == STANDALONE:
@@ -110,7 +108,7 @@ def _peer_fact(peer: Peer) -> str:
     return ", ".join((f"{peer.connection} {peer.role} {disks}", *running))
 
 
-def wrong(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def wrong(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """For `osvc-ha drbd status`: each problem with its way out, the worst first; nothing while all is well."""
     resource = actual.resource
     files = _refusals(actual, desired)
@@ -120,7 +118,7 @@ def wrong(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*_problems(actual, resource), *files, *config_notes(actual, desired))
 
 
-def _problems(actual: Actual, resource: Resource) -> List[str]:
+def _problems(actual: Actual, resource: Resource) -> list[str]:
     lines = []
     if resource.suspended:
         why = f"all I/O of {resource.name} is frozen ({resource.suspended}) until the fence-peer handler allows this node to continue"
@@ -153,7 +151,7 @@ def _patience(state: str, name: str) -> str:
     return RESUME.format(res=name) if "paused" in state else "wait for it"
 
 
-def _peer_problems(actual: Actual, resource: Resource, peer: Peer) -> List[str]:
+def _peer_problems(actual: Actual, resource: Resource, peer: Peer) -> list[str]:
     name = resource.name
     if peer.client:
         return [tiebreaker_away(resource, peer)] if not peer.connected else []

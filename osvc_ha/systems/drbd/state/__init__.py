@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.drbd.config import Config
@@ -56,9 +55,9 @@ class Volume:
     minor: int
     disk: str
     size: int = 0
-    quorum: Optional[bool] = None
-    open: Optional[bool] = None
-    holders: Tuple[Holder, ...] = ()
+    quorum: bool | None = None
+    open: bool | None = None
+    holders: tuple[Holder, ...] = ()
     client: bool = False
 
 
@@ -72,8 +71,8 @@ class PeerVolume:
     number: int
     disk: str = "DUnknown"
     replication: str = "Off"
-    done: Optional[float] = None
-    left: Optional[int] = None
+    done: float | None = None
+    left: int | None = None
     out_of_sync: int = 0
     client: bool = False
 
@@ -88,7 +87,7 @@ class Peer:
     name: str
     connection: str
     role: str = "Unknown"
-    volumes: Tuple[PeerVolume, ...] = ()
+    volumes: tuple[PeerVolume, ...] = ()
     address: str = ""
     client: bool = False
 
@@ -107,8 +106,8 @@ class Resource:
 
     name: str
     role: str
-    volumes: Tuple[Volume, ...] = ()
-    peers: Tuple[Peer, ...] = ()
+    volumes: tuple[Volume, ...] = ()
+    peers: tuple[Peer, ...] = ()
     suspended: str = ""
 
     @property
@@ -117,7 +116,7 @@ class Resource:
         return self.role == PRIMARY
 
     @property
-    def copies(self) -> Tuple[Peer, ...]:
+    def copies(self) -> tuple[Peer, ...]:
         """The peers with a disk."""
         return tuple(peer for peer in self.peers if not peer.client)
 
@@ -128,11 +127,11 @@ class OnHost:
 
     host: str
     address: str = ""
-    devices: Tuple[str, ...] = ()
-    minors: Tuple[int, ...] = ()
-    disks: Tuple[str, ...] = ()
+    devices: tuple[str, ...] = ()
+    minors: tuple[int, ...] = ()
+    disks: tuple[str, ...] = ()
     node_id: str = ""
-    numbers: Tuple[int, ...] = ()
+    numbers: tuple[int, ...] = ()
 
     @property
     def client(self) -> bool:
@@ -148,7 +147,7 @@ class Configured:
     """
 
     name: str
-    hosts: Tuple[OnHost, ...] = ()
+    hosts: tuple[OnHost, ...] = ()
     net: Mapping[str, str] = field(default_factory=lambda: _NONE)
     disk: Mapping[str, str] = field(default_factory=lambda: _NONE)
     options: Mapping[str, str] = field(default_factory=lambda: _NONE)
@@ -183,7 +182,7 @@ class Versions:
     release: of a kernel without the module (`uname -r`). said: the message of modinfo about it.
     """
 
-    kernel: Tuple[int, ...] = ()
+    kernel: tuple[int, ...] = ()
     loaded: bool = True
     release: str = ""
     said: str = ""
@@ -246,19 +245,19 @@ class Actual:
 
     local: str
     versions: Versions = Versions()
-    file: Optional[str] = None
-    configured: Optional[Configured] = None
+    file: str | None = None
+    configured: Configured | None = None
     config_trouble: str = ""
-    running: Optional[Configured] = None
-    resource: Optional[Resource] = None
+    running: Configured | None = None
+    resource: Resource | None = None
     dropped: str = ""
-    metadata: Tuple[Metadata, ...] = ()
-    resyncing: Tuple[int, ...] = ()
-    split: Optional[Split] = None
-    fenced: Tuple[str, ...] = ()
-    outdone: Tuple[str, ...] = ()
-    doubts: Tuple[str, ...] = ()
-    backing: Optional[BackingFile] = None
+    metadata: tuple[Metadata, ...] = ()
+    resyncing: tuple[int, ...] = ()
+    split: Split | None = None
+    fenced: tuple[str, ...] = ()
+    outdone: tuple[str, ...] = ()
+    doubts: tuple[str, ...] = ()
+    backing: BackingFile | None = None
 
 
 @dataclass(frozen=True)
@@ -273,10 +272,10 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    nodes: Tuple[str, ...]
-    alive: Tuple[str, ...]
+    nodes: tuple[str, ...]
+    alive: tuple[str, ...]
     majority: bool
-    cluster: Tuple[str, ...]
+    cluster: tuple[str, ...]
     addresses: Mapping[str, str] = field(default_factory=lambda: _NONE)
     passive: bool = False
-    unused: Tuple[str, ...] = ()
+    unused: tuple[str, ...] = ()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.config import node_name
@@ -21,15 +20,15 @@ MINOR = re.compile(r"(?:.*\bminor |/dev/drbd)([0-9]+)\Z")
 class Section:
     """Holds ``words { statements; sections }``. A statement without a value is a flag, with the value ""."""
 
-    words: Tuple[str, ...] = ()
-    values: Dict[str, str] = field(default_factory=dict)
-    sections: List[Section] = field(default_factory=list)
+    words: tuple[str, ...] = ()
+    values: dict[str, str] = field(default_factory=dict)
+    sections: list[Section] = field(default_factory=list)
 
     def named(self, name: str) -> Iterator[Section]:
         """Yield the sections of this kind, in order."""
         return (section for section in self.sections if section.words[0] == name)
 
-    def merged(self, name: str) -> Dict[str, str]:
+    def merged(self, name: str) -> dict[str, str]:
         """Return the statements of all sections of a kind; a later one wins."""
         return {key: value for section in self.named(name) for key, value in section.values.items()}
 
@@ -65,7 +64,7 @@ def parse_tree(text: str, source: str) -> Section:
     return root
 
 
-def _tokens(text: str, source: str) -> Iterator[Tuple[str, bool]]:
+def _tokens(text: str, source: str) -> Iterator[tuple[str, bool]]:
     """Words and marks in their order, each with whether it was quoted."""
     at = 0
     while at < len(text):
@@ -80,7 +79,7 @@ def _tokens(text: str, source: str) -> Iterator[Tuple[str, bool]]:
             yield mark or word, False
 
 
-def parse_dump(text: str, name: str) -> Optional[Configured]:
+def parse_dump(text: str, name: str) -> Configured | None:
     """Return the resource of that name, with the options of ``common``, which `drbdadm dump` prints apart. None when there is none."""
     root = parse_tree(text, "drbdadm dump")
     own = _resource(root, name)
@@ -98,7 +97,7 @@ def parse_dump(text: str, name: str) -> Optional[Configured]:
     )
 
 
-def parse_show(text: str, name: str) -> Optional[Configured]:
+def parse_show(text: str, name: str) -> Configured | None:
     """Return the resource as the kernel runs it, without its defaults. Its one host is this node, named "". None when there is none."""
     own = _resource(parse_tree(text, "drbdsetup show"), name)
     if own is None:
@@ -116,7 +115,7 @@ def parse_show(text: str, name: str) -> Optional[Configured]:
     )
 
 
-def _resource(root: Section, name: str) -> Optional[Section]:
+def _resource(root: Section, name: str) -> Section | None:
     return next((section for section in root.named("resource") if section.words[1:2] == (name,)), None)
 
 
@@ -126,7 +125,7 @@ def _options(sections: Iterable[Section], name: str) -> Mapping[str, str]:
 
 def _disk(sections: Iterable[Section]) -> Mapping[str, str]:
     """Disk options of the resource and of each volume (8.4 prints ``fencing`` in one volume only)."""
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     for section in sections:
         found.update(section.merged("disk"))
         for volume in section.named("volume"):
@@ -134,7 +133,7 @@ def _disk(sections: Iterable[Section]) -> Mapping[str, str]:
     return found
 
 
-def _volumes(section: Section) -> Dict[str, Dict[str, str]]:
+def _volumes(section: Section) -> dict[str, dict[str, str]]:
     return {other.words[1]: other.values for other in section.named("volume") if len(other.words) > 1}
 
 

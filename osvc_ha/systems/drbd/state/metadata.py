@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from enum import Enum
-from typing import FrozenSet, Optional
 
 from . import Metadata
 
@@ -45,7 +44,7 @@ class Generations:
 
     current: str
     bitmap: str = ""
-    history: FrozenSet[str] = frozenset()
+    history: frozenset[str] = frozenset()
     text: str = ""
 
     @property
@@ -54,7 +53,7 @@ class Generations:
         return self.current == JUST_CREATED
 
 
-def parse_identifiers(text: str) -> Optional[Generations]:
+def parse_identifiers(text: str) -> Generations | None:
     """Return the identifiers in the first line that has some; None without one."""
     line = next((line.strip() for line in text.splitlines() if LINE.match(line.strip())), "")
     if not line:
@@ -97,8 +96,8 @@ def compare(goes: Generations, stays: Generations) -> Verdict:
 class Lineage:
     """The generations of a node's data over all volumes: the current ones, and those before it began to write alone."""
 
-    current: FrozenSet[str] = frozenset()
-    before: FrozenSet[str] = frozenset()
+    current: frozenset[str] = frozenset()
+    before: frozenset[str] = frozenset()
 
     @property
     def noted(self) -> str:
@@ -120,7 +119,7 @@ def parse_lineage(text: str) -> Lineage:
     try:
         words = [line.split(":")[:2] for line in text.split()]
         current, before = (frozenset(_without_role(word[at]) for word in words) for at in (0, 1))
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return Lineage()
     return Lineage(current, before - {NOTHING})
 
@@ -133,7 +132,7 @@ class Superblock:
     """
 
     kind: str = ""
-    written: Optional[int] = None
+    written: int | None = None
 
 
 def parse_superblock(block: bytes) -> Superblock:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import List, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address as shortest
@@ -19,12 +18,12 @@ def is_ours(text: str, path: str) -> bool:
     return text.startswith(f"{MARK} {path};")
 
 
-def is_anothers(text: Optional[str], config: Config) -> bool:
+def is_anothers(text: str | None, config: Config) -> bool:
     """Did we write the .res for another service, where this one would render it? Then the resource of that name is the other's."""
     return config.render and text is not None and text.startswith(f"{MARK} ") and not is_ours(text, config.path)
 
 
-def render(config: Config, nodes: Tuple[str, ...], addresses: Mapping[str, str], nine: bool) -> str:
+def render(config: Config, nodes: tuple[str, ...], addresses: Mapping[str, str], nine: bool) -> str:
     """Return the whole file. nodes: who holds the data, in scope order. ConfigError when these nodes cannot be one resource."""
     who = f"service {config.path}"
     if len(nodes) < 2 or (not nine and len(nodes) > 2) or len(nodes) > MOST_NODES:
@@ -58,11 +57,11 @@ def _address(who: str, node: str, address: str) -> str:
     return f"ipv6 [{found}]" if ":" in found else f"ipv4 {found}"
 
 
-def _section(name: str, statements: List[str]) -> List[str]:
+def _section(name: str, statements: list[str]) -> list[str]:
     return [f"    {name} {{", *(f"        {statement};" for statement in statements), "    }"] if statements else []
 
 
-def _options(nine: bool, protected: bool) -> List[str]:
+def _options(nine: bool, protected: bool) -> list[str]:
     if not nine:
         return []
     # Not both: quorum decides by DRBD's own links, fencing by the cluster's (User's Guide 9, "Configuring quorum"). io-error, so
@@ -71,13 +70,13 @@ def _options(nine: bool, protected: bool) -> List[str]:
     return _section("options", ["auto-promote no", *quorum])
 
 
-def _net(config: Config) -> List[str]:
+def _net(config: Config) -> list[str]:
     # 0pri: the side that wrote nothing may be brought up to date, which discards nothing. Everything else is for a person.
     resolve = ["after-sb-0pri discard-zero-changes", "after-sb-1pri disconnect", "after-sb-2pri disconnect", "rr-conflict disconnect"]
     return _section("net", ["protocol C", "allow-two-primaries no", *resolve, f"verify-alg {config.verify_alg}"])
 
 
-def _handlers(config: Config, nine: bool) -> List[str]:
+def _handlers(config: Config, nine: bool) -> list[str]:
     names = ["split-brain", "before-resync-target", "after-resync-target"]
     if config.fencing and not nine:
         names.insert(0, "fence-peer")

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.config import node_name
@@ -19,7 +19,7 @@ from . import CONNECTIONS, DISKS, REPLICATIONS, ROLES, STANDALONE, Configured, P
 
 EVENTS = "drbdsetup events2"
 STATUS = "drbdsetup status --json"
-Fields = Dict[str, str]
+Fields = dict[str, str]
 # Keys of the JSON, and what events2 calls them.
 KEYS = {
     "disk-state": "disk",
@@ -35,12 +35,12 @@ NEVER = 987654321
 NAMELESS = ("peer", "")
 
 
-def parse_events(text: str, name: str) -> Optional[Resource]:
+def parse_events(text: str, name: str) -> Resource | None:
     """Parse ``drbdsetup events2 --now --statistics``: the resource, None when the kernel has none of that name.
 
     ObserveError for a text that is cut short, or a state that DRBD does not have. 8.4 calls its only peer ``peer``, or "" while StandAlone.
     """
-    found: Dict[str, List[Fields]] = {"resource": [], "connection": [], "device": [], "peer-device": []}
+    found: dict[str, list[Fields]] = {"resource": [], "connection": [], "device": [], "peer-device": []}
     ended = False
     for line in text.splitlines():
         words = line.split()
@@ -71,7 +71,7 @@ def parse_events(text: str, name: str) -> Optional[Resource]:
     )
 
 
-def parse_status(text: str, name: str) -> Optional[Resource]:
+def parse_status(text: str, name: str) -> Resource | None:
     """Parse ``drbdsetup status --json``: the resource, None when the kernel has none of that name. ObserveError for any other text."""
     try:
         document = json.loads(text)
@@ -96,20 +96,20 @@ def parse_status(text: str, name: str) -> Optional[Resource]:
     )
 
 
-def _objects(found: Dict[str, Any], key: str) -> List[Dict[str, Any]]:
+def _objects(found: dict[str, Any], key: str) -> list[dict[str, Any]]:
     value = found.get(key, [])
     if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
         raise ObserveError(f"{STATUS}: {key} is {str(value)[:60]!r}, not a list of objects")
     return value
 
 
-def _fields(found: Dict[str, Any]) -> Fields:
+def _fields(found: dict[str, Any]) -> Fields:
     """Return a JSON object in the words of events2."""
     words = {True: "yes", False: "no"}
     return {KEYS.get(key, key): words[value] if isinstance(value, bool) else str(value) for key, value in found.items()}
 
 
-def _with_progress(volume: PeerVolume, found: Dict[str, Any]) -> PeerVolume:
+def _with_progress(volume: PeerVolume, found: dict[str, Any]) -> PeerVolume:
     done = found.get("percent-resync-done")
     left = found.get("estimated-seconds-to-finish")
     return replace(
@@ -119,7 +119,7 @@ def _with_progress(volume: PeerVolume, found: Dict[str, Any]) -> PeerVolume:
     )
 
 
-def _state(fields: Fields, key: str, known: Tuple[str, ...], source: str) -> str:
+def _state(fields: Fields, key: str, known: tuple[str, ...], source: str) -> str:
     """Return a state. ObserveError when it is missing or unknown: no decision may rest on half an answer."""
     value = fields.get(key, "")
     if value not in known:
@@ -135,7 +135,7 @@ def _count(fields: Fields, key: str, source: str) -> int:
     return int(value)
 
 
-def _flag(fields: Fields, key: str) -> Optional[bool]:
+def _flag(fields: Fields, key: str) -> bool | None:
     return {"yes": True, "no": False}.get(fields.get(key, ""))
 
 
@@ -151,7 +151,7 @@ def _volume(fields: Fields, source: str) -> Volume:
     )
 
 
-def _peer(fields: Fields, name: str, volumes: Tuple[PeerVolume, ...], source: str) -> Peer:
+def _peer(fields: Fields, name: str, volumes: tuple[PeerVolume, ...], source: str) -> Peer:
     connection = _state(fields, "connection", CONNECTIONS, source)
     return Peer(name, connection, _state(fields, "role", ROLES, source), volumes, address=fields.get("peer", "").partition(":")[2])
 
@@ -166,7 +166,7 @@ def _peer_volume(fields: Fields, source: str) -> PeerVolume:
     )
 
 
-def with_names(resource: Resource, configured: Optional[Configured], local: str) -> Resource:
+def with_names(resource: Resource, configured: Configured | None, local: str) -> Resource:
     """Return the resource with its peers named by their ``on`` sections, and with a peer for each other host, connected or not.
 
     `drbdadm disconnect` of DRBD 9 removes a connection, and a resource that was never connected has none. Both count as StandAlone:
@@ -202,29 +202,29 @@ OUT_OF_SYNC = re.compile(r" .* oos:([0-9]{1,18})$")
 # In the words of events2: the connection, and the replication over it.
 STATES = {"Connected": ("Connected", "Established"), "WFConnection": ("Connecting", "Off")}
 # Percent done, seconds left.
-Progress = Tuple[Optional[float], Optional[int]]
+Progress = tuple[float | None, int | None]
 # (number, minor, size in KiB) of each volume.
-Shape = Tuple[Tuple[int, int, int], ...]
-Row = Tuple[str, str, str, str, str, int]
+Shape = tuple[tuple[int, int, int], ...]
+Row = tuple[str, str, str, str, str, int]
 
 
-def parse_version(text: str) -> Tuple[int, ...]:
+def parse_version(text: str) -> tuple[int, ...]:
     """Convert ``version: 8.4.11 (api:1/proto:86-101)`` -> (8, 4, 11); () without one."""
     found = VERSION.match(text)
     return tuple(int(part) for part in found.group(1).split(".") if len(part) < 9) if found else ()
 
 
-def parse_code(text: str) -> Tuple[int, ...]:
+def parse_code(text: str) -> tuple[int, ...]:
     """Convert ``drbdadm --version``, which also knows a module that is not loaded yet -> (8, 4, 11); () when there is none."""
     found = CODE.search(text)
     code = int(found.group(1), 16) if found else 0
     return (code >> 16, (code >> 8) & 255, code & 255) if code else ()
 
 
-def parse_progress(text: str) -> Dict[int, Progress]:
+def parse_progress(text: str) -> dict[int, Progress]:
     """Map each minor to progress, for minors that move. Never raises: a line of another form is skipped."""
-    found: Dict[int, Progress] = {}
-    minor: Optional[int] = None
+    found: dict[int, Progress] = {}
+    minor: int | None = None
     for line in text.splitlines():
         begins = MINOR.match(line)
         done = DONE.match(line)
@@ -250,7 +250,7 @@ def with_progress(resource: Resource, progress: Mapping[int, Progress]) -> Resou
     return replace(resource, peers=tuple(replace(peer, volumes=tuple(map(moving, peer.volumes))) for peer in resource.peers))
 
 
-def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
+def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Shape | None:
     """Return the minors that the kernel has under this name, from ``drbdsetup show``.
 
     None unless it has one peer, and each size is known.
@@ -263,12 +263,12 @@ def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
     return tuple((number, minor, sizes[minor]) for number, minor in zip(here.numbers, here.minors))
 
 
-def same_shape(resource: Resource) -> Optional[Shape]:
+def same_shape(resource: Resource) -> Shape | None:
     """Do the same from events2. None unless it has one peer."""
     return tuple((volume.number, volume.minor, volume.size) for volume in resource.volumes) or None if len(resource.peers) == 1 else None
 
 
-def resting(text: str, name: str, shape: Shape) -> Optional[Resource]:
+def resting(text: str, name: str, shape: Shape) -> Resource | None:
     """Return the resource. None unless each of its minors is there, at rest, and in the same role and connection as the others."""
     rows = _rows(text)
     found = [rows[minor] for _, minor, _ in shape if minor in rows]
@@ -283,9 +283,9 @@ def resting(text: str, name: str, shape: Shape) -> Optional[Resource]:
     return Resource(name, ours, volumes, (Peer(NAMELESS[0], state, theirs, peers),))
 
 
-def _rows(text: str) -> Dict[int, Row]:
+def _rows(text: str) -> dict[int, Row]:
     """Of each minor at rest: connection, both roles, both disks, KiB out of sync. A minor with a line of another form is left out."""
-    found: Dict[int, Row] = {}
+    found: dict[int, Row] = {}
     lines = text.splitlines()
     for line, following in zip(lines, lines[1:]):
         rest = AT_REST.match(line)
@@ -299,7 +299,7 @@ def _rows(text: str) -> Dict[int, Row]:
 # How a split brain is recognised: by the kernel's log, and by the mark on disk that outlives it.
 
 # What the kernel logs right before it drops a connection for good (drbd_receiver.c of 8.4.11 and 9), and what that means.
-REASONS: Dict[str, str] = {
+REASONS: dict[str, str] = {
     "Split-Brain detected": "split brain, both nodes wrote while disconnected",
     "I shall become SyncTarget, but I am primary": "split brain, the peer was written while this node was Primary too",
     "Unrelated data, aborting": "the two disks were never copies of each other (metadata of another resource)",

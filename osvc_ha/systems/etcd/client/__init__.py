@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Set, Union
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -46,10 +45,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     return _with_members(replace(actual, issued=not unfit and certificates.is_issued(wanted, host)), wanted, silent, host)
 
 
-def _with_members(actual: Actual, wanted: Desired, silent: Set[str], host: Host) -> Actual:
+def _with_members(actual: Actual, wanted: Desired, silent: set[str], host: Host) -> Actual:
     config = wanted.config
 
-    def status(node: str) -> Union[Answer, ObserveError]:
+    def status(node: str) -> Answer | ObserveError:
         if node in silent:
             return ObserveError("its node is silent")
         try:

@@ -8,7 +8,7 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple, Tuple
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from osvc_ha.cluster.types import Cluster, short_name
@@ -41,11 +41,11 @@ class Copy(NamedTuple):
         program = shutil.which(self.config.etcdctl) or self.config.etcdctl
         return run(self.host, "/usr/bin/env", "-C", str(self.home), program, *self.login, "--command-timeout=100s", *words)
 
-    def list_keys(self) -> List[str]:
+    def list_keys(self) -> list[str]:
         """Return all keys."""
         return [_text(pair["key"]) for pair in self._get("", "--keys-only")]
 
-    def below(self, prefix: str) -> Dict[str, str]:
+    def below(self, prefix: str) -> dict[str, str]:
         """Return the keys that begin so, without the prefix, and their values."""
         return {_text(pair["key"])[len(prefix) :]: _text(pair.get("value", "")) for pair in self._get(prefix)}
 
@@ -62,7 +62,7 @@ class Copy(NamedTuple):
             return (self.home / CLIENTS.rpartition("/")[2]).exists() and bool(self.ask("get", "any", "--write-out=json"))
         return False
 
-    def _get(self, prefix: str, *more: str) -> List[Dict[str, Any]]:
+    def _get(self, prefix: str, *more: str) -> list[dict[str, Any]]:
         return list(json.loads(self.ask("get", "--prefix", "--write-out=json", *more, "--", prefix)).get("kvs", ()))
 
 
@@ -80,7 +80,7 @@ def opened(config: Config, file: Path, host: Host, parent: Path = scratch.PARENT
             yield copy
 
 
-def _make_root(home: Path, host: Host) -> Tuple[str, Sequence[str], Sequence[str]]:
+def _make_root(home: Path, host: Host) -> tuple[str, Sequence[str], Sequence[str]]:
     """Return the URL, and the options of etcd and etcdctl, that let root in by a certificate. The copy may have another password."""
     # Not at the top: only a service with logins needs cryptography here.
     from osvc_ha.machine.issuing import self_signed
@@ -106,7 +106,7 @@ def _text(coded: str) -> str:
 SECONDS = 3.0
 
 
-def clusters(copy: Copy) -> List[str]:
+def clusters(copy: Copy) -> list[str]:
     """Return the prefix of each cluster's keys. Patroni keeps the identifier of the database in `initialize`."""
     names = set(copy.list_keys())
     found = sorted(name.removesuffix("initialize") for name in names if name.endswith("/initialize"))

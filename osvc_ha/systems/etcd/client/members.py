@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import socket
 from contextlib import suppress
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import ROOT, call
@@ -69,7 +69,7 @@ def _say_empty(desired: Desired, step: Step, host: Host) -> None:
                 peer.sendall(words)
 
 
-def _ask(step: Step, host: Host, route: str, seconds: float = CHANGE_SECONDS, **body: Any) -> Dict[str, Any]:
+def _ask(step: Step, host: Host, route: str, seconds: float = CHANGE_SECONDS, **body: Any) -> dict[str, Any]:
     return call(api(step.context.config, step.arg("at"), host, seconds), route, **body)
 
 

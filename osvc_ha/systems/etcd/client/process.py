@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import signal
-from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -35,18 +34,18 @@ def has_data(config: Config, host: Host) -> bool:
     return bool(host.names(config.file(DATA) / "member" / "wal"))
 
 
-def alone(desired: Desired) -> Tuple[str, ...]:
+def alone(desired: Desired) -> tuple[str, ...]:
     """Return the options for a new cluster of this node. The token gives it an id that no earlier cluster had."""
     own = f"{desired.config.member(desired.local)}={desired.peer(desired.local)}"
     return f"--initial-cluster={own}", f"--initial-cluster-token={os.urandom(8).hex()}"
 
 
-def matters(line: str) -> Optional[str]:
+def matters(line: str) -> str | None:
     """Return what to quote of a line of the log."""
     try:
         reported = json.loads(line)
         return f"{reported['msg']}: {reported.get('error', '')}" if reported["level"] in ("fatal", "panic") else None
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return line if line.startswith("panic: ") else ""
 
 
@@ -75,7 +74,7 @@ def _shorten(desired: Desired, step: Step, host: Host) -> None:
     shorten(desired.config.file(LOG), host)
 
 
-def own_files(config: Config, host: Host) -> Tuple[str, ...]:
+def own_files(config: Config, host: Host) -> tuple[str, ...]:
     """Return what osvc_ha has made in the folder. What lacks our mark is somebody else's."""
     there = host.names(config.file(""))
     marked = (DATA, SNAPSHOTS, LOG, f"{LOG}.1", IDENTITY) if IDENTITY in there else ()

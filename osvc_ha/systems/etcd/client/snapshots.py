@@ -5,9 +5,8 @@ from __future__ import annotations
 import json
 import re
 import shutil
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -25,7 +24,7 @@ TIME = "%Y%m%dT%H%M%S"
 NAME = re.compile(rf"(\d{{8}}T\d{{6}})Z-({DAILY}|{CHANGE}-\w+)\.db\Z")
 
 
-def ages(config: Config, host: Host) -> Dict[str, float]:
+def ages(config: Config, host: Host) -> dict[str, float]:
     """Map each name to seconds since it was saved, the oldest first."""
     found = filter(None, map(NAME.match, host.names(config.file(SNAPSHOTS))))
     return {match[0]: host.now() - datetime.strptime(f"{match[1]}Z", f"{TIME}%z").timestamp() for match in found}
@@ -38,7 +37,7 @@ def own_database(config: Config) -> Path:
 
 def _named(config: Config, kind: str, host: Host) -> Path:
     own_folder(config.file(SNAPSHOTS), "")
-    return config.file(SNAPSHOTS) / f"{datetime.fromtimestamp(host.now(), timezone.utc):{TIME}}Z-{kind}"
+    return config.file(SNAPSHOTS) / f"{datetime.fromtimestamp(host.now(), UTC):{TIME}}Z-{kind}"
 
 
 def run(host: Host, *argv: str, text: str = "") -> str:
@@ -50,7 +49,7 @@ def run(host: Host, *argv: str, text: str = "") -> str:
     return done.out
 
 
-def name_etcdctl(desired: Desired, url: str = "") -> Tuple[str, ...]:
+def name_etcdctl(desired: Desired, url: str = "") -> tuple[str, ...]:
     """Return etcdctl with all rights at that member, by default at this node's. They come from a certificate, so they need no majority."""
     config = desired.config
     files = (config.file(CA), *[config.file(ROOT_CERT)] * 2) if config.logins else config.tls_files or ()
@@ -86,7 +85,7 @@ def _tool(config: Config) -> str:
     return shutil.which(str(Path(config.etcdctl).with_name("etcdutl"))) or config.etcdctl
 
 
-def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
+def describe(config: Config, file: Path, host: Host) -> tuple[int, int]:
     """Return the revision and the bytes of a snapshot. ConfigError when the file is none."""
     if not file.is_file() or not file.stat().st_size:
         raise ConfigError(f"{file}: is missing or empty; this node's snapshots are in {config.file(SNAPSHOTS)}")

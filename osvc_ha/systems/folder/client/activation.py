@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Mapping
 from contextlib import ExitStack, closing
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
@@ -62,9 +62,9 @@ class _Poll:
         self._desired = desired
         self._host = host
         self.own = make_receiver(desired.config, host)
-        self.errors: Dict[str, str] = {}
+        self.errors: dict[str, str] = {}
 
-    def ask(self, word: str, **arguments: Any) -> Dict[str, Record]:
+    def ask(self, word: str, **arguments: Any) -> dict[str, Record]:
         """Ask this node, and each other one that has not failed yet."""
         getattr(self.own, word)(**arguments)
         records = {self._desired.local: self.own.disk.read()}
@@ -78,7 +78,7 @@ class _Poll:
         of_each(ask_one, self._links.keys() - self.errors.keys())
         return records
 
-    def until_quiet(self) -> Dict[str, Record]:
+    def until_quiet(self) -> dict[str, Record]:
         began = self._host.monotonic()
         while True:
             records = self.ask("show")

@@ -6,7 +6,7 @@ import json
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -47,7 +47,7 @@ def answer_questions(questions: Iterable[str], say: Callable[[str], None], host:
             receiver.close()
 
 
-def _obey(receiver: Receiver, question: Mapping[str, Any]) -> Dict[str, Any]:
+def _obey(receiver: Receiver, question: Mapping[str, Any]) -> dict[str, Any]:
     if question["do"] not in receiver.words:
         return {"error": f"its osvc_ha does not know `{question['do']}`; upgrade it"}
     try:

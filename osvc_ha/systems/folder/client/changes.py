@@ -13,7 +13,6 @@ import time
 from array import array
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Optional, Set, Tuple
 
 from inotify_simple import INotify, flags
 
@@ -34,17 +33,17 @@ class Changes:
     def __init__(self, root: Path) -> None:
         self._root = root
         self._warned = False
-        self._kernel: Optional[INotify] = None
-        self._prefixes: Dict[int, str] = {}
+        self._kernel: INotify | None = None
+        self._prefixes: dict[int, str] = {}
         # By directory, at eight bytes an entry.
-        self._stamps: Dict[str, array[int]] = {}
+        self._stamps: dict[str, array[int]] = {}
         # Only of files with several hard links.
-        self._inodes: Dict[str, int] = {}
-        self._links: Dict[int, Set[str]] = {}
+        self._inodes: dict[str, int] = {}
+        self._links: dict[int, set[str]] = {}
         self._scanned = False
         self._scan_due = False
         self._comparison_due = True
-        self.unsent: Set[str] = set()
+        self.unsent: set[str] = set()
         self.compared = 0.0
 
     def request_scan(self) -> None:
@@ -55,7 +54,7 @@ class Changes:
         """Have everything compared with the standby the next time."""
         self._comparison_due = True
 
-    def take(self, since: float = math.inf) -> Tuple[Set[str], bool]:
+    def take(self, since: float = math.inf) -> tuple[set[str], bool]:
         """Return the entries that have changed since the last call, and whether both copies have to be compared too.
 
         since: the first call returns the entries that have changed after this time.
@@ -83,7 +82,7 @@ class Changes:
         self._kernel = None
         self._prefixes = {}
 
-    def _read_events(self) -> Set[str]:
+    def _read_events(self) -> set[str]:
         names = set[str]()
         moved = set[str]()
         for event in self._kernel.read(timeout=0) if self._kernel else ():
@@ -103,7 +102,7 @@ class Changes:
             self.request_comparison()
         return names
 
-    def _find_other_links(self, names: Set[str]) -> Set[str]:
+    def _find_other_links(self, names: set[str]) -> set[str]:
         """Note the stamps of changed entries, and return the other names that these have, or had before their removal."""
         inodes = {self._inodes[name] for name in names if name in self._inodes}
         for name in names:
@@ -124,7 +123,7 @@ class Changes:
         self._links.setdefault(facts.st_ino, set()).add(name)
         return True
 
-    def _scan(self, top: str, changed: Set[str], since: Optional[float]) -> Dict[str, array[int]]:
+    def _scan(self, top: str, changed: set[str], since: float | None) -> dict[str, array[int]]:
         """Watch a tree, add its changed entries to ``changed``, and return its stamps. since: this time decides in place of the stamps."""
         left = [top]
         found = {}
@@ -144,7 +143,7 @@ class Changes:
             found[prefix] = stamps
         return found
 
-    def _watch_and_list(self, prefix: str) -> Dict[str, os.stat_result]:
+    def _watch_and_list(self, prefix: str) -> dict[str, os.stat_result]:
         with suppress(FileNotFoundError), open_entry(self._root, prefix, stat.S_IFDIR) as directory:
             try:
                 if self._kernel:

@@ -8,7 +8,6 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Set, Tuple
 
 from osvc_ha.machine.confinement import SOURCE, confine_folder
 from osvc_ha.machine.untrusted import copy_attributes, read_start, read_type, stat_entry
@@ -38,14 +37,14 @@ def _is_database(root: Path, name: str) -> bool:
     return read_start(root, name, len(MAGIC)) == MAGIC
 
 
-def list_files(root: Path, database: str) -> Set[str]:
+def list_files(root: Path, database: str) -> set[str]:
     """Return a database's files, also the missing ones. A directory, a link or another database only has the name of one."""
     room = LONGEST_PART - count_bytes(database.rpartition("/")[2])
     names = (database + suffix for suffix in SUFFIXES[1:] if len(suffix) <= room)
     return {database, *(name for name in names if read_type(root, name) in (0, stat.S_IFREG) and not _is_database(root, name))}
 
 
-def take_snapshot(database: str, files: Set[str], outgoing: Outgoing) -> bool:
+def take_snapshot(database: str, files: set[str], outgoing: Outgoing) -> bool:
     """Copy a database. Return whether the copy is exact; if not, take another one later.
 
     Files that do not change meanwhile are what a power cut would leave. They need no lock, and arrive byte for byte.
@@ -66,7 +65,7 @@ def take_snapshot(database: str, files: Set[str], outgoing: Outgoing) -> bool:
     return False
 
 
-def _read_stamps(root: Path, files: Set[str]) -> Dict[str, Tuple[int, ...]]:
+def _read_stamps(root: Path, files: set[str]) -> dict[str, tuple[int, ...]]:
     return {file: (facts.st_ctime_ns, facts.st_size, facts.st_ino) for file in files if (facts := stat_entry(root, file))}
 
 

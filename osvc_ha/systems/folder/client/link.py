@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha import PROGRAM
 from osvc_ha.host import Completed, Host
@@ -89,7 +89,7 @@ class Link:
             raise ApplyError(f"{self.node}: {answer['error']}")
         return record_from(answer)
 
-    def _exchange(self, question: Mapping[str, Any], seconds: float) -> Optional[bytes]:
+    def _exchange(self, question: Mapping[str, Any], seconds: float) -> bytes | None:
         """Return the next line; None if none comes in time."""
         assert self._ssh.stdout
         self._write(question)
@@ -105,17 +105,17 @@ class Link:
         return self._errors.read_bytes()
 
     @property
-    def shell(self) -> Tuple[str, ...]:
+    def shell(self) -> tuple[str, ...]:
         """The words before a command that runs on the other node through this connection."""
         return ssh_to(self.node, "-S", str(self._socket))
 
-    def differences(self) -> Set[str]:
+    def differences(self) -> set[str]:
         """Return the entries in which the two copies differ."""
         # Without --ignore-errors, one entry that rsync cannot list would hide all deletions.
         options = ("--dry-run", "--recursive", "--delete", "--ignore-errors", "--modify-window=-1", HIDE_DEEP, LIST_FORMAT)
         return parse_names(self._rsync(self.config.data, self.config.data, *options).out)
 
-    def send(self, root: Path, names: Collection[str], staged: Path) -> Dict[str, str]:
+    def send(self, root: Path, names: Collection[str], staged: Path) -> dict[str, str]:
         """Put entries beside the other node's copy, and map those that fail to the cause. Only blocks that differ from that copy travel."""
         if not names:
             return {}

@@ -7,7 +7,6 @@ import secrets
 import stat
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.machine.untrusted import copy_attributes, list_entries, open_entry, open_parent, read_type
 
@@ -15,7 +14,7 @@ from osvc_ha.machine.untrusted import copy_attributes, list_entries, open_entry,
 class Merge:
     """Changes the tree at ``root``. What it replaces goes to ``aside``, or else to ``trash``, which the caller removes."""
 
-    def __init__(self, root: Path, trash: Path, aside: Optional[Path]) -> None:
+    def __init__(self, root: Path, trash: Path, aside: Path | None) -> None:
         self._root = root
         self._trash = trash
         self._aside = aside

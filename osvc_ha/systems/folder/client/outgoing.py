@@ -8,7 +8,6 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Set, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.untrusted import copy_attributes, open_entry, open_parent
@@ -25,7 +24,7 @@ class Outgoing:
         self.host = host
         self.root = home / "files"
         self.draft = home / "draft"
-        self.names: Set[str] = set()
+        self.names: set[str] = set()
 
     def __enter__(self) -> Outgoing:
         self.host.remove_tree(self._home)
@@ -43,7 +42,7 @@ class Outgoing:
             copy_attributes(original, copy)
 
     @contextmanager
-    def add_file(self, name: str) -> Iterator[Tuple[int, int]]:
+    def add_file(self, name: str) -> Iterator[tuple[int, int]]:
         """Yield the descriptors of a regular file and of the empty draft. The draft then becomes the file's copy."""
         try:
             with open_entry(self.data, name) as original, self.draft.open("xb") as copy:
@@ -57,7 +56,7 @@ class Outgoing:
         finally:
             self.draft.unlink(missing_ok=True)
 
-    def drop_files(self, names: Set[str]) -> None:
+    def drop_files(self, names: set[str]) -> None:
         """Remove the copies of these files."""
         for name in names & self.names:
             with open_parent(self.root, name) as (directory, last):

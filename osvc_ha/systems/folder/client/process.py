@@ -7,7 +7,6 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict
 
 from osvc_ha.agents import servers
 from osvc_ha.host import Host
@@ -35,7 +34,7 @@ def open_disk(config: Config, host: Host) -> Disk:
     return Disk(config, host)
 
 
-def find_senders(config: Config, host: Host) -> Dict[str, int]:
+def find_senders(config: Config, host: Host) -> dict[str, int]:
     """Map each standby to the pid of its sender."""
     return {process.argv[-1]: process.pid for process in _search_senders(config, host)}
 

@@ -7,7 +7,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
@@ -21,7 +21,7 @@ from .methods import load_method
 class Receiver(ABC):
     """Answers what both methods share. Each of ``words`` is a method."""
 
-    words: Tuple[str, ...] = ("show", "release", "promise", "give")
+    words: tuple[str, ...] = ("show", "release", "promise", "give")
 
     def __init__(self, config: Config, host: Host) -> None:
         self._config = config

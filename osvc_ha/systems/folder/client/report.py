@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
@@ -21,12 +21,12 @@ LONGEST_PAUSE = 15.0
 class Sent(NamedTuple):
     """A report in its file. current: by time.monotonic, when the standby last had every write. worst: its longest lag within a minute."""
 
-    current: Optional[float] = None
+    current: float | None = None
     worst: float = 0.0
     error: str = ""
     failures: int = 0
-    aside: Tuple[str, ...] = ()
-    warnings: Tuple[str, ...] = ()
+    aside: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 SENT_FORMAT = Format(Sent, 1, in_status=True)
@@ -56,8 +56,8 @@ class Report:
         self.theirs = Record()
         self.failures = 0
         self._error = ""
-        self._current: Optional[float] = _read_sent(self._file, host).current
-        self._lags: List[Tuple[float, float]] = []
+        self._current: float | None = _read_sent(self._file, host).current
+        self._lags: list[tuple[float, float]] = []
         self._write("")
 
     def note_copy(self, moment: float, pause: float, left_out: str = "") -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import re
 from collections.abc import Collection
-from typing import Dict, Set
 
 from .names import list_parents
 
@@ -22,7 +21,7 @@ def _unescape(text: str) -> str:
     return re.sub(rb"\\#([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), text.encode()).decode(errors="surrogateescape")
 
 
-def parse_names(listed: str) -> Set[str]:
+def parse_names(listed: str) -> set[str]:
     """Return the entries of a list in LIST_FORMAT."""
     return {_unescape(name.rstrip("/")) for name in LISTED.findall(listed)} - {"."}
 
@@ -33,7 +32,7 @@ def has_disk_failed(errors: str) -> bool:
     return any(int(found["number"]) in OF_THE_DISK for found in failures)
 
 
-def find_failed(errors: str, names: Collection[str]) -> Dict[str, str]:
+def find_failed(errors: str, names: Collection[str]) -> dict[str, str]:
     """Map the entries that rsync may have failed at to the cause. It quotes paths in several ways, so only their last part is compared."""
     causes = {}
     for found in FAILURE.finditer(errors):

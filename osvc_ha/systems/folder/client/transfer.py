@@ -13,7 +13,6 @@ import stat
 import time
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Dict, Set
 
 from osvc_ha.machine.untrusted import read_type, stat_entry
 from osvc_ha.planner.errors import ApplyError
@@ -52,14 +51,14 @@ class Transfer:
         self._changes = changes
         self._data = link.config.data
         self._staged = Disk(link.config, link.host).incoming / secrets.token_hex(8)
-        self._sent: Set[str] = set()
-        self._removed: Set[str] = set()
+        self._sent: set[str] = set()
+        self._removed: set[str] = set()
         # The databases that wait for their snapshot, and the files of those that have had it.
-        self._databases: Set[str] = set()
-        self._database_files: Set[str] = set()
+        self._databases: set[str] = set()
+        self._database_files: set[str] = set()
         # For the next transfer.
-        self._again: Set[str] = set()
-        self.left_out: Dict[str, str] = {}
+        self._again: set[str] = set()
+        self.left_out: dict[str, str] = {}
         self._began = time.time()
         self._room = HELD_BYTES
         self.before = link.ask("begin", term=term)
@@ -83,7 +82,7 @@ class Transfer:
         else:
             self._again |= names
 
-    def _select_plain(self, names: Set[str], compare: bool) -> Set[str]:
+    def _select_plain(self, names: set[str], compare: bool) -> set[str]:
         """Return the changed entries that are sent as they are. Note the databases among them, and what cannot be sent."""
         if compare:
             gone = {name for name in self._sent if read_type(self._data, name) not in COPIED}
@@ -104,13 +103,13 @@ class Transfer:
                 plain.add(name)
         return plain
 
-    def _remove_missing(self, names: Set[str]) -> Set[str]:
+    def _remove_missing(self, names: set[str]) -> set[str]:
         """Note the missing ones of these entries as removed, and return the others."""
         missing = {name for name in names if read_type(self._data, name) not in COPIED}
         (self._again if self._database_files else self._removed).update(missing)
         return names - missing
 
-    def _send_with_databases(self, names: Set[str]) -> None:
+    def _send_with_databases(self, names: set[str]) -> None:
         """Take the snapshots, and send them with the entries that have changed until then."""
         with Outgoing(self._data, Path(self._link.config.directory, f"outgoing.{self._link.node}"), self._link.host) as outgoing:
             rest = self._hold_files(names, outgoing)
@@ -126,7 +125,7 @@ class Transfer:
             self._send(outgoing.root, outgoing.names)
         self._send(self._data, self._remove_missing(rest - self._database_files))
 
-    def _hold_files(self, names: Set[str], outgoing: Outgoing) -> Set[str]:
+    def _hold_files(self, names: set[str], outgoing: Outgoing) -> set[str]:
         """Copy the small files among these entries, and return the other entries that exist."""
         rest = self._remove_missing(names)
         for size, name in sorted((facts.st_size, name) for name in rest if (facts := stat_entry(self._data, name))):
@@ -137,7 +136,7 @@ class Transfer:
                     self._room -= size
         return rest
 
-    def _hold_database(self, database: str, outgoing: Outgoing) -> Set[str]:
+    def _hold_database(self, database: str, outgoing: Outgoing) -> set[str]:
         """Take a snapshot, and return the journals that the other node has to remove."""
         files = list_files(self._data, database)
         self._database_files |= files
@@ -154,7 +153,7 @@ class Transfer:
             return set()
         return files - outgoing.names
 
-    def _send(self, root: Path, names: Set[str]) -> None:
+    def _send(self, root: Path, names: set[str]) -> None:
         failed = self._link.send(root, names, self._staged)
         self.left_out = {**{name: why for name, why in self.left_out.items() if name not in names}, **failed}
         # rsync also sends the directories above each entry.

@@ -6,7 +6,6 @@ import contextlib
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -32,11 +31,11 @@ PEM = "-----BEGIN CERTIFICATE-----"
 KEY = "PRIVATE KEY-----"
 
 
-def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[str, str], Mapping[str, str]]:
+def credentials(config: Config, host: Host) -> tuple[Mapping[str, str], Mapping[str, str], Mapping[str, str]]:
     """Return (path -> check lines that log in, file with a certificate and its key -> digest, path -> why it cannot be used)."""
-    logins: Dict[str, str] = {}
-    certificates: Dict[str, str] = {}
-    refused: Dict[str, str] = {}
+    logins: dict[str, str] = {}
+    certificates: dict[str, str] = {}
+    refused: dict[str, str] = {}
     for path in sorted(config.credentials_dir.glob("*")):
         name = str(path)
         wrong = trouble("", name, host, lines=True)
@@ -55,7 +54,7 @@ def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[
     return logins, certificates, refused
 
 
-def _render_logins(name: str, user: str, password: str) -> Dict[str, str]:
+def _render_logins(name: str, user: str, password: str) -> dict[str, str]:
     if not password:
         raise ConfigError("is not `user:password`; for a server without users write a colon and the password")
     login = encode(("AUTH", user, password) if user else ("AUTH", password))
@@ -129,7 +128,7 @@ def _look(config: Config, host: Host, found: Mapping[str, str], another: bool) -
     )
 
 
-def _choose_account(config: Config) -> Tuple[Optional[int], Optional[int]]:
+def _choose_account(config: Config) -> tuple[int | None, int | None]:
     """Return the workers' uid and gid, each None if a keyword names it or if it cannot be changed.
 
     Only root can change them. A start_command may lead into a container, whose accounts are unknown here.

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -62,7 +61,7 @@ def forget(config: Config, host: Host) -> None:
             host.remove(mark)
 
 
-def strangers(config: Config, host: Host, text: Optional[str], running: bool = False) -> Tuple[str, ...]:
+def strangers(config: Config, host: Host, text: str | None, running: bool = False) -> tuple[str, ...]:
     """Return files of other programs in the places of ours. text: the content of ``config_file``. ObserveError when one cannot be read.
 
     running: our HAProxy runs, so the files beside its socket are ours.

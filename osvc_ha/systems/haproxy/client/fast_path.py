@@ -11,7 +11,6 @@ import time
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -124,8 +123,8 @@ class Grants:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._where: Tuple[str, Path] = ("", Path())
-        self._paths: Optional[FastPaths] = None
+        self._where: tuple[str, Path] = ("", Path())
+        self._paths: FastPaths | None = None
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Run one fast path for each group of this cluster. ObserveError when a group's credentials cannot be read."""

@@ -7,7 +7,7 @@ import json
 import random
 import signal
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Tuple
+from typing import TYPE_CHECKING
 
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import Start, after
@@ -212,7 +212,7 @@ def move(config: Config, step: Step, host: Host) -> None:
         _cut(config, host, {(backend, server)})
 
 
-def _cut(config: Config, host: Host, servers: Collection[Tuple[str, str]]) -> None:
+def _cut(config: Config, host: Host, servers: Collection[tuple[str, str]]) -> None:
     """End the sessions in workers from before a reload, if these can be reached. A reload closes the master's socket for a moment."""
     if (
         not servers
@@ -283,6 +283,6 @@ def rejected(config: Config, host: Host) -> Mapping[str, str]:
     """Map digest to error of the fragments that an earlier write found broken. With a damaged file they are only tried again."""
     try:
         found = json.loads(host.read(config.rejected_file) or "{}")
-    except (ValueError, ObserveError):
+    except ValueError, ObserveError:
         return {}
     return {str(key): str(words) for key, words in found.items()} if isinstance(found, dict) else {}

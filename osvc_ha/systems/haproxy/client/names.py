@@ -6,7 +6,6 @@ import contextlib
 import socket
 import threading
 from collections.abc import Collection, Mapping
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.systems.haproxy.config import Config
@@ -14,11 +13,11 @@ from osvc_ha.systems.haproxy.state import unreached_names, worker_in
 
 # A slow resolver must not hold up the follower. Its answer counts at the next check.
 RESOLVE_SECONDS = 0.3
-_FOUND: Dict[str, Tuple[str, ...]] = {}
-_ASKING: Dict[str, threading.Thread] = {}
+_FOUND: dict[str, tuple[str, ...]] = {}
+_ASKING: dict[str, threading.Thread] = {}
 
 
-def changed_names(config: Config, answer: str, text: str, host: Host) -> Tuple[Mapping[str, str], Tuple[str, ...]]:
+def changed_names(config: Config, answer: str, text: str, host: Host) -> tuple[Mapping[str, str], tuple[str, ...]]:
     """Map each name to its addresses, where the worker has none of them; and the names of which nobody has an address.
 
     answer: HAProxy's report. text: its config.
@@ -43,7 +42,7 @@ def _line(answer: str, name: str, addresses: str) -> str:
     return f"{worker_in(answer)} {name} {addresses}"
 
 
-def _resolved(wanted: Collection[str], host: Host) -> Dict[str, Tuple[str, ...]]:
+def _resolved(wanted: Collection[str], host: Host) -> dict[str, tuple[str, ...]]:
     for name in wanted:
         if name not in _ASKING or not _ASKING[name].is_alive():
             _ASKING[name] = threading.Thread(target=_look_up, args=(name,), daemon=True)
@@ -53,7 +52,7 @@ def _resolved(wanted: Collection[str], host: Host) -> Dict[str, Tuple[str, ...]]
 
 
 def _look_up(name: str) -> None:
-    found: Tuple[str, ...] = ()
+    found: tuple[str, ...] = ()
     with contextlib.suppress(OSError, UnicodeError):
         found = tuple(sorted({str(row[4][0]) for row in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}))
     _FOUND[name] = found

@@ -8,7 +8,6 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Sequence
-from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -32,12 +31,12 @@ class OldWorkers:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._config: Optional[Config] = None
+        self._config: Config | None = None
         self._woken = threading.Event()
         self._ended = threading.Event()
         self._thread = Thread(target=self._run, name="old workers", daemon=True)
         # (pid, backend, server) of the last check. An old worker gets no new sessions, and listing its sessions is slow.
-        self._cut: FrozenSet[Tuple[int, str, str]] = frozenset()
+        self._cut: frozenset[tuple[int, str, str]] = frozenset()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Watch the old workers. The check before this call may have reloaded HAProxy."""

@@ -6,7 +6,6 @@ import contextlib
 import signal
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import daemon, processes
@@ -47,7 +46,7 @@ def has_died(config: Config, host: Host) -> bool:
 def await_orphaned_workers(config: Config, host: Host) -> None:
     """Wait for the workers of a master that has died. They end by themselves, at once. ApplyError names one that hangs."""
 
-    def left() -> Tuple[int, ...]:
+    def left() -> tuple[int, ...]:
         return tuple(process.pid for process in processes.search(_ours(config), host))
 
     if not host.wait(lambda: not left(), ORPHAN_SECONDS):

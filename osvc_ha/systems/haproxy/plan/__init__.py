@@ -33,7 +33,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
-from typing import List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.labels import Listener, Placement, closed_services, discover_here
 from osvc_ha.cluster.last_answer import keep_last_answer
@@ -84,7 +84,7 @@ class Needed(NamedTuple):
     barred: must not listen now. held_only: may keep the port, but may not open it. looping: this node's server is the listener itself.
     """
 
-    warnings: Tuple[str, ...]
+    warnings: tuple[str, ...]
     barred: frozenset[str]
     held_only: frozenset[str]
     looping: frozenset[str]
@@ -177,13 +177,13 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
 
 @lru_cache(maxsize=2048)
 def _rendered(
-    config: Config, listener: Listener, addresses: frozenset[Tuple[str, str]], itself: str, down_after: int, peers: Peers
-) -> Tuple[Fragment, ...]:
+    config: Config, listener: Listener, addresses: frozenset[tuple[str, str]], itself: str, down_after: int, peers: Peers
+) -> tuple[Fragment, ...]:
     """From one check of a follower to the next, few listeners change."""
     return tuple(fragments_of(config, listener, dict(addresses), itself, down_after, peers))
 
 
-def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: Peers, problems: List[str]) -> Iterator[Fragment]:
+def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: Peers, problems: list[str]) -> Iterator[Fragment]:
     """Prometheus' page and the relay, where they are wanted and no listener has their ports."""
     wanted = [Fragment(METRICS, render_metrics(config), config.metrics_port)] if config.metrics_port else []
     wanted += [relay_fragment(config, own, peers)] if peers else []
@@ -196,7 +196,7 @@ def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: P
             yield rival
 
 
-def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config]:
+def _at(config: Config, cluster: Cluster, listener: Listener) -> Config | None:
     """Return the keywords with the addresses that the listener has on this node. None when it has none: ``discover`` reports that."""
     if not listener.bind:
         return config
@@ -257,7 +257,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("haproxy", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return everything that was dropped, lowered or kept against the labels, and every listener that refuses its clients.
 
     Where another service owns the paths, only that: the listeners are not ours.

@@ -28,7 +28,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.keyword import SERVICE
@@ -55,7 +54,7 @@ SHAPES: Mapping[str, re.Pattern[str]] = {
 }
 
 
-def owner_in(mark: Optional[str], cluster: str) -> str:
+def owner_in(mark: str | None, cluster: str) -> str:
     """Return the service that a mark names, with its cluster if that is another one; "" when there is no mark.
 
     Half a mark (its line has no end) and garbage count as no mark. One without an id is of this cluster, which may have none.
@@ -72,7 +71,7 @@ def mark_of(service: str, cluster: str) -> str:
     return f"{cluster} {service}\n" if CLUSTER_ID.match(cluster) else f"{service}\n"
 
 
-def services_here(cluster: Cluster, path: str) -> Optional[Mapping[str, bool]]:
+def services_here(cluster: Cluster, path: str) -> Mapping[str, bool] | None:
     """Service of this node -> is it provisioned here, or being started? None while the agent does not even know ``path``."""
     if path not in cluster.objects:
         return None
@@ -112,7 +111,7 @@ def sentence(theirs: Mapping[str, str], service: str) -> str:
     )
 
 
-def refusal(theirs: Mapping[str, str], desired: Desired) -> Tuple[Step, ...]:
+def refusal(theirs: Mapping[str, str], desired: Desired) -> tuple[Step, ...]:
     """Return the step that refuses START and PROVISION. FOLLOW plans nothing, and a note says why."""
     return (Step("resolve", "paths", sentence(theirs, desired.service)),) if desired.takes else ()
 
@@ -129,7 +128,7 @@ def of_strangers(actual: Actual) -> str:
     )
 
 
-def claim(actual: Actual, desired: Desired) -> Tuple[Step, ...]:
+def claim(actual: Actual, desired: Desired) -> tuple[Step, ...]:
     """Return the step that marks the paths, unless they are marked.
 
     FOLLOW marks only an HAProxy that runs: its marks are lost, or `osvc-ha apply` has started it.
@@ -144,7 +143,7 @@ def claim(actual: Actual, desired: Desired) -> Tuple[Step, ...]:
     return (Step("claim", "paths", why, (("service", service), ("cluster", desired.cluster), ("from", FROM.join(gone)))),)
 
 
-def is_config(text: Optional[str]) -> bool:
+def is_config(text: str | None) -> bool:
     """Did osvc_ha write this configuration, whatever it holds now? An empty file counts, too."""
     return not (text or "").strip("\0 \t\r\n") or bool(DIGEST.match(loaded_digest(text)))
 
@@ -155,7 +154,7 @@ def is_edited(text: str) -> bool:
     return bool(text.strip()) and digest_of(text.replace(f"{DIGEST_LINE}{digest}\n", "", 1)) != digest
 
 
-def is_strange(name: str, text: Optional[str]) -> bool:
+def is_strange(name: str, text: str | None) -> bool:
     """Did another program write this file of runtime_dir, or this mark? Unreadable bytes are ours, cut short by a crash."""
     found = (text or "").strip("\0 \t\r\n")
     readable = all(char.isprintable() or char in "\n\t\r" for char in found) and "\ufffd" not in found

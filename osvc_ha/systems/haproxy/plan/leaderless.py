@@ -19,7 +19,6 @@ a node of its scope is missed, its clients go to another node, which serves them
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Tuple
 
 from osvc_ha.cluster.addresses import is_address, is_loopback
 from osvc_ha.cluster.labels import Listener
@@ -39,7 +38,7 @@ TRIED = "    use-server via."
 HEADER = "observe none send-proxy-v2 proxy-v2-options unique-id"
 
 # (name, address) of other nodes.
-Peers = Tuple[Tuple[str, str], ...]
+Peers = tuple[tuple[str, str], ...]
 
 
 def peers_of(config: Config, addresses: Mapping[str, str], local: str) -> Peers:
@@ -82,7 +81,7 @@ def tries(config: Config, listener: Listener) -> str:
     return f"    retries {1000 * config.leader_wait // pace}\n    timeout connect {pace}ms\n    option abortonclose\n"
 
 
-def detours(config: Config, listener: Listener, backend: str, servers: Sequence[Server], peers: Peers) -> Tuple[str, Tuple[Server, ...]]:
+def detours(config: Config, listener: Listener, backend: str, servers: Sequence[Server], peers: Peers) -> tuple[str, tuple[Server, ...]]:
     """Return the last servers of a listener's backend, and the backends that follow it; and those of their servers that have a check."""
     waits = f"    server osvc.waiting {REFUSES} backup no-check\n" if config.leader_wait and listener.check.single_writer else ""
     if not peers:
@@ -107,7 +106,7 @@ def _while_a_link_is_down(config: Config, backend: str, servers: Sequence[Server
     return text
 
 
-def _links(config: Config, peers: Peers) -> Tuple[Server, ...]:
+def _links(config: Config, peers: Peers) -> tuple[Server, ...]:
     return tuple(Server(f"{LINK}{node}", node, at, config.relay_port) for node, at in peers)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.checks import CONNECT, REDIS_INFO, REDIS_MASTER
@@ -84,7 +84,7 @@ REDIS_REPLICA = f"{REDIS_INFO}    tcp-check expect min-recv 32 string role:slave
 MASTER_OR_SILENT = f"{REDIS_INFO}    tcp-check expect min-recv 160 string role:master\n"
 MASTER_OR_BUSY = f"{REDIS_INFO}    tcp-check expect min-recv 33 rstring role:master|-BUSY\n"
 
-Members = Mapping[str, Tuple[str, int]]
+Members = Mapping[str, tuple[str, int]]
 
 
 class Sentinels(NamedTuple):

@@ -22,7 +22,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache
-from typing import Tuple
 
 from osvc_ha.cluster.labels import Listener, Placement
 from osvc_ha.planner.values import is_address
@@ -87,7 +86,7 @@ def list_electing_backends(config: str) -> frozenset[str]:
 
 def _backend(
     name: str, listener: Listener, addresses: Mapping[str, str], rules: str, placed: bool = False, itself: str = ""
-) -> Tuple[str, Tuple[Server, ...]]:
+) -> tuple[str, tuple[Server, ...]]:
     """Return one backend with every node of the scope. Where the servers elect who is used, placement plays no part, unless ``placed``.
 
     Replicas are placed: an instance that is about to stop gets no new readers.
@@ -108,7 +107,7 @@ def _backend(
     return f"backend {name}\n{behind(listener)}{rules}{lines}", servers
 
 
-def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[Server, ...]]:
+def _outside(config: Config, name: str, listener: Listener) -> tuple[str, tuple[Server, ...]]:
     """Return the backend of a server outside the cluster. HAProxy follows its name, and keeps the last address while DNS fails."""
     host = listener.target_host
     rules = _rules(config, listener, "")

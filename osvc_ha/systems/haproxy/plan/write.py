@@ -21,7 +21,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.labels import placement_of
 from osvc_ha.cluster.types import Cluster
@@ -93,11 +92,11 @@ def keeps_last(actual: Actual, desired: Desired) -> bool:
     return not desired.allow_empty and not {*asked} - {METRICS, RELAY} and bool({*there} - {METRICS, RELAY})
 
 
-def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple[str, ...]]:
+def judge(actual: Actual, desired: Desired) -> tuple[tuple[Fragment, ...], tuple[str, ...]]:
     """Return the fragments that go in, and a sentence for each that cannot."""
     bar = _Bar(actual, desired)
     most = limits(actual, desired, sharing(actual, desired))[0] if actual.rejected else 0
-    usable: List[Fragment] = []
+    usable: list[Fragment] = []
     reasons = [f"{fragment.key}: {STAYS}" for fragment in bar.stays if fragment.port]
     for fragment in desired.fragments:
         text = text_of(actual, fragment, most) if actual.rejected else ""
@@ -114,7 +113,7 @@ def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple
     return _in_place(usable, bar.stays, tuple(bar.last)), tuple(reasons)
 
 
-def sharing(actual: Actual, desired: Desired) -> Tuple[Fragment, ...]:
+def sharing(actual: Actual, desired: Desired) -> tuple[Fragment, ...]:
     """Return the listeners that share HAProxy's limits. Refused ones count, so that a refusal changes no other listener's text."""
     bar = _Bar(actual, desired)
     fits = (
@@ -134,7 +133,7 @@ class _Bar:
         self._held_only = desired.held_only
         self._ours = _ours(actual)
         self._ports = _of_others(actual.busy, self._ours)
-        self._held: Mapping[int, Tuple[Fragment, ...]] = {}
+        self._held: Mapping[int, tuple[Fragment, ...]] = {}
         self.stays = tuple(fragment for fragment in _kept(desired, self.last) if not self.why_not(fragment))
         self._held = {
             port: tuple(fragment for fragment in self.stays if fragment.port == port)
@@ -160,7 +159,7 @@ class _Bar:
 
 
 @lru_cache(maxsize=2)
-def _of_others(busy: frozenset[Tuple[str, int]], ours: frozenset[Tuple[str, int]]) -> frozenset[int]:
+def _of_others(busy: frozenset[tuple[str, int]], ours: frozenset[tuple[str, int]]) -> frozenset[int]:
     """Return the ports on which another process listens. Only for these ``taken`` is asked, which reads all ports each time."""
     return frozenset(port for _, port in busy - {("*" if address in ANY else address, port) for address, port in ours})
 
@@ -197,7 +196,7 @@ def _refused(actual: Actual, name: str, login: bool) -> str:
     return ""
 
 
-def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: Tuple[str, ...]) -> Tuple[Fragment, ...]:
+def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: tuple[str, ...]) -> tuple[Fragment, ...]:
     """Each listener that stays keeps its place in the file: a mistake in a label must not even reload HAProxy."""
     found = list(fragments)
     for fragment in stays:
@@ -206,7 +205,7 @@ def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: T
     return tuple(found)
 
 
-def _ours(actual: Actual) -> frozenset[Tuple[str, int]]:
+def _ours(actual: Actual) -> frozenset[tuple[str, int]]:
     """Return the ports that HAProxy itself holds.
 
     A listener in a file that was never loaded holds none: another program may have the port.
@@ -251,7 +250,7 @@ def _kept(desired: Desired, last: Mapping[str, Fragment]) -> Iterator[Fragment]:
         yield _placed(fragment, placed)
 
 
-def _again(fragment: Fragment, last: Mapping[str, Fragment]) -> Optional[Fragment]:
+def _again(fragment: Fragment, last: Mapping[str, Fragment]) -> Fragment | None:
     """The same listener as it was, with today's placements; None when there was none."""
     before = last.get(fragment.key)
     return _placed(before, {server.name: server.admin for server in fragment.servers}) if before else None
@@ -265,13 +264,13 @@ def _placed(fragment: Fragment, placed: Placements) -> Fragment:
     return Fragment(fragment.key, fragment.text, fragment.port, tuple(map(now, fragment.servers)))
 
 
-def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> Tuple[int, int, int]:
+def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> tuple[int, int, int]:
     """Return (clients of one listener at most, questions of HAProxy to itself, connections in all): as asked, or fewer when files are too
     few."""
     found = tuple(fragments)
     usual = desired.maxconn or MOST_CONNECTIONS
     # Listeners that share a port share its limit, too.
-    ports: Dict[int, int] = {}
+    ports: dict[int, int] = {}
     for fragment in found:
         if fragment.port:
             ports[fragment.port] = max(_asked(fragment, usual), ports.get(fragment.port, 0))
@@ -292,7 +291,7 @@ def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> T
     return most, questions, sum(min(limit, most) for limit in asked) + questions
 
 
-def lowered(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def lowered(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return a sentence for each limit that was set and is not reached, and one when no limit was set and little is left."""
     found = sharing(actual, desired)
     most, *_ = limits(actual, desired, found)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple, Optional, Tuple
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from osvc_ha.cluster.listeners import RedisGroup
@@ -40,7 +40,7 @@ class Fragment(NamedTuple):
     key: str
     text: str
     port: int = 0
-    servers: Tuple[Server, ...] = ()
+    servers: tuple[Server, ...] = ()
     auth: str = ""
     cert: str = ""
 
@@ -70,25 +70,25 @@ class Actual:
     master: int = 0
     died: bool = False
     digest: str = ""
-    servers: Mapping[Tuple[str, str], str] = field(default_factory=dict)
-    down: frozenset[Tuple[str, str]] = frozenset()
-    text: Optional[str] = None
-    busy: frozenset[Tuple[str, int]] = frozenset()
+    servers: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    down: frozenset[tuple[str, str]] = frozenset()
+    text: str | None = None
+    busy: frozenset[tuple[str, int]] = frozenset()
     rejected: Mapping[str, str] = field(default_factory=dict)
     credentials: Mapping[str, str] = field(default_factory=dict)
     file_limit: int = 1024
     owners: Mapping[str, str] = field(default_factory=dict)
     held: bool = False
-    strangers: Tuple[str, ...] = ()
+    strangers: tuple[str, ...] = ()
     refused: Mapping[str, str] = field(default_factory=dict)
     certificates: Mapping[str, str] = field(default_factory=dict)
     ipv6: bool = False
     master_socket_error: str = ""
     moved: Mapping[str, str] = field(default_factory=dict)
-    unresolved: Tuple[str, ...] = ()
+    unresolved: tuple[str, ...] = ()
     round_trip: int = 0
-    uid: Optional[int] = None
-    gid: Optional[int] = None
+    uid: int | None = None
+    gid: int | None = None
 
 
 @dataclass(frozen=True)
@@ -104,24 +104,24 @@ class Desired:
     farther: the same for nodes that are so many milliseconds apart, which only a check can tell.
     """
 
-    running: Optional[bool]
+    running: bool | None
     preamble: str
-    fragments: Tuple[Fragment, ...]
-    bind: Tuple[str, ...] = ("*",)
-    maxconn: Optional[int] = None
+    fragments: tuple[Fragment, ...]
+    bind: tuple[str, ...] = ("*",)
+    maxconn: int | None = None
     allow_empty: bool = False
-    problems: Tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
     gone: bool = False
     service: str = ""
     takes: bool = False
-    here: Optional[Mapping[str, bool]] = None
-    revives: Optional[bool] = None
-    groups: Tuple[RedisGroup, ...] = ()
+    here: Mapping[str, bool] | None = None
+    revives: bool | None = None
+    groups: tuple[RedisGroup, ...] = ()
     cluster: str = ""
     wrong: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     barred: frozenset[str] = frozenset()
     held_only: frozenset[str] = frozenset()
-    farther: Optional[Callable[[int], Desired]] = field(default=None, compare=False, repr=False)
+    farther: Callable[[int], Desired] | None = field(default=None, compare=False, repr=False)
 
 
 def digest_of(text: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
-from typing import FrozenSet, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.planner.errors import ObserveError
 
@@ -33,13 +33,13 @@ class Servers(NamedTuple):
     early: those that a grant has opened while their first checks go on.
     """
 
-    admin: Mapping[Tuple[str, str], str]
-    down: FrozenSet[Tuple[str, str]]
-    undecided: FrozenSet[Tuple[str, str]]
-    early: FrozenSet[Tuple[str, str]]
+    admin: Mapping[tuple[str, str], str]
+    down: frozenset[tuple[str, str]]
+    undecided: frozenset[tuple[str, str]]
+    early: frozenset[tuple[str, str]]
 
 
-def parse_runtime(reply: str) -> Tuple[str, Mapping[Tuple[str, str], str], FrozenSet[Tuple[str, str]]]:
+def parse_runtime(reply: str) -> tuple[str, Mapping[tuple[str, str], str], frozenset[tuple[str, str]]]:
     """Convert reply to ``show info;show servers state`` -> (loaded digest, (backend, server) -> admin state, those that are down).
 
     ObserveError when a part is missing, because a truncated answer does not mean that HAProxy is empty.
@@ -63,12 +63,12 @@ def is_undecided(reply: str) -> bool:
 
 
 def _servers(table: str) -> Servers:
-    admin: dict[Tuple[str, str], str] = {}
-    down: set[Tuple[str, str]] = set()
-    unchecked: set[Tuple[str, str]] = set()
+    admin: dict[tuple[str, str], str] = {}
+    down: set[tuple[str, str]] = set()
+    unchecked: set[tuple[str, str]] = set()
     rising: dict[str, int] = {}
     growing: set[str] = set()
-    changed: dict[Tuple[str, str], int] = {}
+    changed: dict[tuple[str, str], int] = {}
     for line in table.split("\n")[1:]:
         if not line:
             break
@@ -117,7 +117,7 @@ def unreached_names(reply: str, config: str) -> dict[str, str]:
     return {row[17]: row[4].strip("-") for row in rows if row[17] not in up and f"\nresolvers {row[1]}\n" not in config}
 
 
-def leaving(before: str, after: str) -> FrozenSet[Tuple[str, str]]:
+def leaving(before: str, after: str) -> frozenset[tuple[str, str]]:
     """Return the servers that a reload took from the clients: now in maintenance, or missing in a backend that still exists."""
     old, new = ({(row[1], row[3]): _admin_word(row[6]) for row in _rows(text)} for text in (before, after))
     backends = {backend for backend, _ in new}
@@ -141,7 +141,7 @@ def merge_state(dump: str, servers: Iterable[Server]) -> str:
     A server without a state would start UP and take clients until its first check (haproxy/haproxy#918, #2085). One with another address
     counts as a new server (#199, #1412). Placement always comes from ``servers``, never from the dump.
     """
-    known: dict[Tuple[str, str, str, str], list[str]] = {}
+    known: dict[tuple[str, str, str, str], list[str]] = {}
     for columns in _rows(dump):
         # A server that was configured by name (srv_fqdn) is identified by it, and not by the address behind it.
         address = columns[4] if columns[17] == "-" else columns[17]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.planner.diff import diff
@@ -41,14 +41,14 @@ class Front(NamedTuple):
     """
 
     port: str
-    common: Tuple[str, ...]
+    common: tuple[str, ...]
     name: str
     others: bool
-    routes: Tuple[str, ...]
+    routes: tuple[str, ...]
     maxconn: int
 
     @property
-    def rank(self) -> Tuple[bool, int, str]:
+    def rank(self) -> tuple[bool, int, str]:
         """Its place among the names of the port."""
         return self.name.startswith("-m end"), -len(self.name), self.name
 
@@ -62,10 +62,10 @@ def may_share(item: str, other: str) -> bool:
     return first.common == second.common and first.name != second.name and not (first.others and second.others)
 
 
-def share(fragments: Iterable[str]) -> Tuple[str, ...]:
+def share(fragments: Iterable[str]) -> tuple[str, ...]:
     """Return fragments as they stand in the file."""
     found = tuple(fragments)
-    fronts: Dict[Tuple[str, ...], List[Front]] = {}
+    fronts: dict[tuple[str, ...], list[Front]] = {}
     for text in found:
         if WAITS in text:
             front = _front(text)
@@ -87,7 +87,7 @@ def unshare(parts: Iterable[str]) -> Iterator[str]:
             yield part
 
 
-def _parts(text: str) -> Tuple[str, str, str]:
+def _parts(text: str) -> tuple[str, str, str]:
     """Return a fragment's title, its frontend, and its backends."""
     title, _, rest = text.partition("\n")
     front, _, backends = rest.partition("\nbackend ")
@@ -139,7 +139,7 @@ DIGEST_LINE = "    description osvc_ha "
 ANY = frozenset({"*", "0.0.0.0", "::"})
 
 
-def split_fragments(text: str) -> Tuple[str, Tuple[str, ...]]:
+def split_fragments(text: str) -> tuple[str, tuple[str, ...]]:
     """Convert a config to its preamble and its fragments. Each fragment begins with a mark."""
     head, *rest = text.split("\n" + MARK)
     return head + "\n", tuple(unshare(MARK + part.rstrip("\n") + "\n" for part in rest))
@@ -168,7 +168,7 @@ def _title(fragment: str) -> str:
     return fragment.partition("\n")[0][len(MARK) :]
 
 
-def loaded_digest(text: Optional[str]) -> str:
+def loaded_digest(text: str | None) -> str:
     """Return the digest in a config, empty when it has none: it is not ours, or there is no config."""
     _, _, rest = (text or "").partition(DIGEST_LINE)
     return rest.partition("\n")[0]
@@ -186,25 +186,25 @@ def servers_in(text: str) -> Iterator[Server]:
             yield Server(backend, name, address.strip("[]"), int(port))
 
 
-def binds_in(text: Optional[str]) -> frozenset[Tuple[str, int]]:
+def binds_in(text: str | None) -> frozenset[tuple[str, int]]:
     """Return every (address, port) on which a config listens."""
     return frozenset(_binds(text or ""))
 
 
 @lru_cache(maxsize=2048)
-def addresses_in(text: str) -> Tuple[str, ...]:
+def addresses_in(text: str) -> tuple[str, ...]:
     """Return the addresses on which a listener's fragment listens, in its order."""
     return tuple(address for address, _ in _binds(text))
 
 
-def _binds(text: str) -> Iterator[Tuple[str, int]]:
+def _binds(text: str) -> Iterator[tuple[str, int]]:
     for part in text.split("\n    bind ")[1:]:
         address, _, port = part.partition("\n")[0].split(" ", 1)[0].rpartition(":")
         if port.isdecimal():
             yield address.strip("[]"), int(port)
 
 
-def taken(binds: Iterable[str], port: int, busy: frozenset[Tuple[str, int]], ours: frozenset[Tuple[str, int]]) -> str:
+def taken(binds: Iterable[str], port: int, busy: frozenset[tuple[str, int]], ours: frozenset[tuple[str, int]]) -> str:
     """Return the first of our addresses on which another process already has this port; empty when it is free."""
     held = {"*" if address in ANY else address for address, at in ours if at == port}
     foreign = {address for address, at in busy if at == port} - held

@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, BinaryIO, Dict, List, Tuple
+from typing import Any, BinaryIO
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -55,7 +55,7 @@ class Archive:
     """Reads a dump. levels: (database, collection) -> the validationLevel that it has to get back, once all has been read."""
 
     def __init__(self, file: Path) -> None:
-        self.levels: Dict[Tuple[str, str], str] = {}
+        self.levels: dict[tuple[str, str], str] = {}
         self._file = file
         self._obstacle = ""
         # The checksums of the oplog, as it was read and as it is passed on.
@@ -64,7 +64,7 @@ class Archive:
     @contextmanager
     def piped(self, host: Host) -> Iterator[Path]:
         """Yield a named pipe from which it can be read once."""
-        errors: List[HaError] = []
+        errors: list[HaError] = []
 
         def feed() -> None:
             try:

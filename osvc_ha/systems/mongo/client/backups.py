@@ -8,7 +8,6 @@ import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import List
 from urllib.parse import quote
 
 from osvc_ha.agents.engines import open_engine
@@ -112,7 +111,7 @@ def load(config: Config, peer: Peer, file: Path, host: Host) -> None:
         raise ApplyError(f"the validators are not in force again: {trouble}; drop the databases, and repeat the restore") from trouble
 
 
-def _find_tool(config: Config, name: str, peer: Peer, archive: Path, host: Host) -> List[str]:
+def _find_tool(config: Config, name: str, peer: Peer, archive: Path, host: Host) -> list[str]:
     """Return the words that run the node's own tool, or else the image's. That is root without capabilities, as its files are root's."""
     if program := shutil.which(name) or shutil.which(name, path=Path(sys.executable).parent):
         return [program]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.host import Host
@@ -152,7 +151,7 @@ def _files(config: Config) -> Iterator[str]:
         yield from (os.path.join(inside, name) for name in (*folders, *files))
 
 
-def _log_size(config: Config) -> Optional[int]:
+def _log_size(config: Config) -> int | None:
     """In bytes; None when there is no such file. One that cannot be read counts as empty: it could not be renamed either."""
     try:
         return Path(config.log).stat().st_size

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -101,7 +101,7 @@ def wait_primary(config: Config, step: Step, host: Host) -> None:
     """
     peers = members(config, step, host)
     before = spelled(step.arg("not"))
-    seen: Dict[str, str] = {}
+    seen: dict[str, str] = {}
 
     def elected() -> bool:
         replies = hellos(peers)
@@ -154,7 +154,7 @@ def elect(config: Config, step: Step, host: Host) -> None:
         host.sleep(POLL)
 
 
-def _peers(config: Config, step: Step, host: Host) -> Dict[str, Peer]:
+def _peers(config: Config, step: Step, host: Host) -> dict[str, Peer]:
     order = dict(pair.split("=", 1) for pair in step.arg("order").split())
     return {place: peer_at(config, at, host) for place, at in order.items()}
 
@@ -209,7 +209,7 @@ def _wait_no_longer(primary: Peer, wanted: Desired, host: Host) -> None:
             talk.ask("replSetAbortPrimaryCatchUp")
 
 
-def _read_last_write(hello: Mapping[str, Any]) -> Optional[Tuple[int, Any]]:
+def _read_last_write(hello: Mapping[str, Any]) -> tuple[int, Any] | None:
     """Return the term and the time of a member's newest operation; None if it has not said."""
     if "lastWrite" not in hello:
         return None

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, List, NamedTuple, Optional, Tuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from osvc_ha.cluster.addresses import is_loopback
@@ -78,7 +78,7 @@ class Peer:
     username: str = ""
     password: str = field(default="", repr=False)
     auth_source: str = "admin"
-    tls: Optional[Tls] = None
+    tls: Tls | None = None
     no_login: str = ""
 
     @property
@@ -94,23 +94,21 @@ class Peer:
 
 # A thread for what cannot be told to stop: a resolver that hangs, a library that waits. Who asks it waits no longer than it wants.
 
-ResultT = TypeVar("ResultT")
-
 
 class Aside:
     """One thread, which does one thing after the other. It is left behind when somebody has waited long enough, and ends on its own."""
 
     def __init__(self) -> None:
-        self._jobs: queue.SimpleQueue[Optional[Callable[[], None]]] = queue.SimpleQueue()
+        self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         threading.Thread(target=self._work, daemon=True).start()
 
     def _work(self) -> None:
         while (job := self._jobs.get()) is not None:
             job()
 
-    def do(self, job: Callable[[], ResultT], seconds: float) -> ResultT:
+    def do[ResultT](self, job: Callable[[], ResultT], seconds: float) -> ResultT:
         """Return what it returns, or the HaError that it raises; TimeoutError after so many seconds."""
-        reported: queue.SimpleQueue[Tuple[Optional[ResultT], Optional[HaError]]] = queue.SimpleQueue()
+        reported: queue.SimpleQueue[tuple[ResultT | None, HaError | None]] = queue.SimpleQueue()
 
         def run() -> None:
             try:
@@ -127,7 +125,7 @@ class Aside:
             raise error
         return result  # type: ignore[return-value]
 
-    def end(self, last: Optional[Callable[[], None]] = None) -> None:
+    def end(self, last: Callable[[], None] | None = None) -> None:
         """End after all that it was given, and this. Nobody waits for it."""
         if last is not None:
             self._jobs.put(last)
@@ -148,11 +146,11 @@ class Kept(NamedTuple):
     made: float
 
 
-_idle: List[Kept] = []
+_idle: list[Kept] = []
 _lock = threading.Lock()
 
 
-def take(peer: Peer) -> Optional[Kept]:
+def take(peer: Peer) -> Kept | None:
     """Return one that nobody else uses.
 
     One that has lost its server would wait half a second before it looks for it again, so it is closed.
@@ -181,7 +179,7 @@ def listens(peer: Peer, seconds: float = 0.5) -> bool:
     return trouble is None or trouble.fault not in (Fault.REFUSED, Fault.UNRESOLVED)
 
 
-def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
+def unreached(peer: Peer, seconds: float = 0.5) -> Trouble | None:
     """Return why no connection gets there; None when one does."""
     aside = Aside()
     try:
@@ -208,7 +206,7 @@ def probe(peer: Peer, aside: Aside, give_up: float) -> None:
         raise Trouble(Fault.SILENT, f"{peer}: timed out") from late
 
 
-def _addresses(peer: Peer) -> List[Tuple[int, Any]]:
+def _addresses(peer: Peer) -> list[tuple[int, Any]]:
     """(family, where) for a socket."""
     if peer.host.startswith("/"):
         return [(socket.AF_UNIX, peer.host)]
@@ -219,8 +217,8 @@ def _addresses(peer: Peer) -> List[Tuple[int, Any]]:
         raise Trouble(Fault.UNRESOLVED, f"{peer}: {words}: the name {peer.host} does not resolve here") from error
 
 
-def _connect(peer: Peer, places: Sequence[Tuple[int, Any]], give_up: float) -> None:
-    refused: Optional[OSError] = None
+def _connect(peer: Peer, places: Sequence[tuple[int, Any]], give_up: float) -> None:
+    refused: OSError | None = None
     for number, (family, where) in enumerate(places):
         try:
             with socket.socket(family) as probe:

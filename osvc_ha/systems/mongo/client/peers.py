@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Dict, Optional
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
@@ -29,7 +29,7 @@ def peer_at(config: Config, at: str, host: Host) -> Peer:
     return _with_login(Peer(name.strip("[]"), int(port), auth_source=config.auth_source, tls=_tls(config, host)), config, host)
 
 
-def _tls(config: Config, host: Host) -> Optional[Tls]:
+def _tls(config: Config, host: Host) -> Tls | None:
     """Leave out a certificate that is for servers only, because mongod refuses a client that shows it."""
     return Tls(config.tls_ca) if config.tls and not presentable(config, host) else config.tls_files
 
@@ -51,7 +51,7 @@ def socket_peer(config: Config, host: Host) -> Peer:
     return _with_login(Peer(config.socket, 0, auth_source=config.auth_source, tls=_tls(config, host)), config, host)
 
 
-def keyfile_peer(config: Config, peer: Peer, host: Host) -> Optional[Peer]:
+def keyfile_peer(config: Config, peer: Peer, host: Host) -> Peer | None:
     """Return the same, logging in as members do among themselves: as long as a set has no user, nobody else is let in from another node.
 
     The user __system, whose password is the keyfile without its white space (the manual, "Internal Authentication").
@@ -86,19 +86,19 @@ def own_peer(config: Config, at: str, host: Host) -> Peer:
 HELLO_SECONDS = 1.0
 
 
-def members(config: Config, step: Step, host: Host) -> Dict[str, Peer]:
+def members(config: Config, step: Step, host: Host) -> dict[str, Peer]:
     """Map each node to how to reach its member, of the scope."""
     wanted: Desired = step.context
     return {node: peer_at(config, wanted.member_at(node), host) for node in wanted.scope}
 
 
-def writable(peers: Dict[str, Peer]) -> str:
+def writable(peers: dict[str, Peer]) -> str:
     """Return which of ``peers`` says it takes writes; "" when none does. Of two, the one elected later. See ``hellos``."""
     found = {node: reply for node, reply in hellos(peers).items() if is_writable(reply)}
     return max(found, key=lambda node: str(found[node].get("electionId", ""))) if found else ""
 
 
-def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
+def hellos(peers: dict[str, Peer]) -> dict[str, Mapping[str, Any]]:
     """Return what each of them says within a second, {} of one that does not answer.
 
     Whom they name the primary and is none of them, a person's own member elsewhere, joins ``peers`` as its host:port.
@@ -113,7 +113,7 @@ def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
     return replies
 
 
-def ask(peers: Mapping[str, Peer]) -> Dict[str, Mapping[str, Any]]:
+def ask(peers: Mapping[str, Peer]) -> dict[str, Mapping[str, Any]]:
     """Return all of them at once."""
     return of_each(lambda place: _hello(peers[place]), peers)
 

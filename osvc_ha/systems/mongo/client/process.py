@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -135,7 +134,7 @@ def logs(config: Config, host: Host) -> Logs:
     return Logs(host, Path(config.directory) / "launch.log", Path(config.log), matters=error_in, port=config.port)
 
 
-def error_in(line: str) -> Optional[str]:
+def error_in(line: str) -> str | None:
     """Return a line of severity E or F in words, and never another of the log, which is JSON since 4.4. What is printed is plain text."""
     if not line.startswith("{"):
         return ""
@@ -145,7 +144,7 @@ def error_in(line: str) -> Optional[str]:
     try:
         said = json.loads(line)
         return ": ".join([str(said["msg"]), *(str(value) for value in said.get("attr", {}).values() if value not in ("", None))])
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return line
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -25,7 +25,7 @@ from .link import LOOK_SECONDS, NO_REPLICATION, NOT_YET_INITIALIZED, Fault, Peer
 from .peers import keyfile_peer, peer_at, socket_peer
 from .process import find_process
 
-Replies = Dict[str, Mapping[str, Any]]
+Replies = dict[str, Mapping[str, Any]]
 
 # Beyond the conversation's own deadline: a resolver that hangs cannot be told to stop.
 LATE_SECONDS = 0.5
@@ -150,7 +150,7 @@ class _Views:
         else:
             yield Found(inside, "" if led_to == process else f"it leads {node} to another mongod than its own")
 
-    def _converse(self, node: str, peer: Peer) -> Tuple[MemberView, str]:
+    def _converse(self, node: str, peer: Peer) -> tuple[MemberView, str]:
         """Return the view through one address, and what identifies the process behind it."""
         replies: Replies = {}
         trouble, no_users = self._questions(peer, replies)
@@ -161,7 +161,7 @@ class _Views:
             view = replace(view, health=Health.DENIED if trouble.denied else Health.SILENT, trouble=trouble.words)
         return replace(view, no_users=no_users), _process(replies["hello"])
 
-    def _questions(self, peer: Peer, replies: Replies) -> Tuple[Optional[Trouble], bool]:
+    def _questions(self, peer: Peer, replies: Replies) -> tuple[Trouble | None, bool]:
         """Fill in the replies. Returns why the rest cannot be asked, or None; and whether there is no user yet."""
         try:
             with session(peer, self._seconds) as talk:
@@ -197,7 +197,7 @@ def _process(hello: Mapping[str, Any]) -> str:
     return str(hello.get("topologyVersion", {}).get("processId", ""))
 
 
-def _ask_all(talk: Session, replies: Replies, parameters: bool = False) -> Optional[Trouble]:
+def _ask_all(talk: Session, replies: Replies, parameters: bool = False) -> Trouble | None:
     """Trouble when the status is refused: whoever may not ask for that is not let in."""
     replies["hello"] = mapping(talk.hello())
     try:
@@ -206,14 +206,14 @@ def _ask_all(talk: Session, replies: Replies, parameters: bool = False) -> Optio
         if trouble.code not in (NOT_YET_INITIALIZED, NO_REPLICATION) and not _between(trouble):
             return trouble
     primary = is_writable(replies["hello"])
-    questions: Tuple[Tuple[str, str, Mapping[str, object]], ...] = (
+    questions: tuple[tuple[str, str, Mapping[str, object]], ...] = (
         ("replSetGetConfig", "admin", {"commitmentStatus": True} if primary else {}),
         ("serverStatus", "admin", WITHOUT),
         ("listDatabases", "admin", {"nameOnly": True}),
         ("getDefaultRWConcern", "admin", {}),
         ("getParameter", "admin", {"quiet": 1, CONNECTION_LINES: 1}),
     )
-    jobs: List[Callable[[Session], None]] = [
+    jobs: list[Callable[[Session], None]] = [
         partial(_try, replies, command, database, more, "*" if parameters and command == "getParameter" else 1)
         for command, database, more in questions
         if command != "getDefaultRWConcern" or primary
@@ -253,7 +253,7 @@ def _saved(talk: Session, replies: Replies) -> None:
         replies["saved"] = saved
 
 
-def _first(talk: Session, collection: str, **more: object) -> Optional[Mapping[str, Any]]:
+def _first(talk: Session, collection: str, **more: object) -> Mapping[str, Any] | None:
     """Of a collection in ``local``; None when it is empty, or may not be read."""
     try:
         cursor = mapping(talk.ask("find", collection, "local", limit=1, **more))
@@ -265,7 +265,7 @@ def _first(talk: Session, collection: str, **more: object) -> Optional[Mapping[s
     return batch[0] if batch else None
 
 
-def mapping(reply: Mapping[str, Any]) -> Dict[str, Any]:
+def mapping(reply: Mapping[str, Any]) -> dict[str, Any]:
     """Return a reply, plain all through."""
     return {str(key): plain(value) for key, value in reply.items()}
 

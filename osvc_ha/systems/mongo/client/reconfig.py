@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_password
@@ -48,7 +48,7 @@ FRESH_SECONDS = 1.0
 NEVER = float("-inf")
 # A member that is gone, a majority that is there, data that is in sync: after a wait of any length it may be otherwise.
 OF_THE_MOMENT = frozenset({"remove", "vote"})
-Attempt = Tuple[bool, str]
+Attempt = tuple[bool, str]
 
 
 def reconfigure(config: Config, step: Step, host: Host) -> None:
@@ -97,12 +97,12 @@ class Race:
     stamp: (term, version) of the configuration as it was read last. code: of the refusal, 0 for one that is only not committed yet.
     """
 
-    stamp: Tuple[int, int] = (-1, -1)
+    stamp: tuple[int, int] = (-1, -1)
     words: str = ""
     code: int = 0
     since: float = 0.0
 
-    def hear(self, stamp: Tuple[int, int], words: str, code: int, now: float) -> None:
+    def hear(self, stamp: tuple[int, int], words: str, code: int, now: float) -> None:
         """Note what came of an attempt."""
         if (stamp, words) != (self.stamp, self.words):
             self.stamp = stamp
@@ -205,7 +205,7 @@ class _Change:
             self._decision.renew()
 
 
-def _read(talk: Session) -> Tuple[Mapping[str, Any], bool]:
+def _read(talk: Session) -> tuple[Mapping[str, Any], bool]:
     """Return the primary's configuration, and whether it is committed. Before 4.4 it does not say, and changes need no majority."""
     try:
         reply = talk.ask("replSetGetConfig", commitmentStatus=True)
@@ -250,7 +250,7 @@ def initiate(config: Config, step: Step, host: Host) -> None:
     _await_primary(peer, host)
 
 
-def _begun(config: Config, step: Step, host: Host) -> Optional[bool]:
+def _begun(config: Config, step: Step, host: Host) -> bool | None:
     """Has this member been initiated? None: no, and by now the plan is not to. ApplyError for what only a person can resolve."""
     wanted: Desired = step.context
     actual = look(config, wanted, host)
@@ -292,7 +292,7 @@ def create_users(config: Config, step: Step, host: Host) -> None:
 
 
 def _unauthenticated(
-    config: Config, peer: Peer, host: Host, command: Tuple[str, object], over: Tuple[int, ...], database: str = "admin", **more: Any
+    config: Config, peer: Peer, host: Host, command: tuple[str, object], over: tuple[int, ...], database: str = "admin", **more: Any
 ) -> None:
     """By the localhost exception; else (a container, whose network is not ours) with the keyfile. ``over``: codes of what needs no more."""
     ways = (replace(peer, username=""), keyfile_peer(config, peer, host))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.host import Host
@@ -27,7 +27,7 @@ class Found:
     at: str
     trouble: str = ""
     leads: bool = False
-    last: Tuple[int, int, int] = (-1, 0, 0)
+    last: tuple[int, int, int] = (-1, 0, 0)
     document: Mapping[str, Any] = field(default_factory=dict)
     process: str = ""
 
@@ -39,10 +39,10 @@ class Renaming:
     on: str
     force: bool
     document: Document
-    lines: Tuple[str, ...]
+    lines: tuple[str, ...]
 
 
-def prepare(config: Config, pairs: Sequence[Tuple[str, str]], host: Host) -> Renaming:
+def prepare(config: Config, pairs: Sequence[tuple[str, str]], host: Host) -> Renaming:
     """Ask everybody, and change nothing. UnsafePlan when it must not be done."""
     new = _all(config, [after for _, after in pairs], host)
     for answer in new:
@@ -68,7 +68,7 @@ def prepare(config: Config, pairs: Sequence[Tuple[str, str]], host: Host) -> Ren
     return Renaming(on.at, head is None, renamed((head or base).document, pairs), tuple(lines))
 
 
-def _refuse_another(pairs: Sequence[Tuple[str, str]], new: Sequence[Found], there: Sequence[Found]) -> None:
+def _refuse_another(pairs: Sequence[tuple[str, str]], new: Sequence[Found], there: Sequence[Found]) -> None:
     """Where the old name still leads to a mongod of the set, it has to be the very one that gets the new name."""
     for (before, after), found in zip(pairs, new):
         other = next((member for member in there if member.at == before), None)
@@ -95,7 +95,7 @@ def rename(config: Config, wanted: Renaming, host: Host) -> str:
     return found[0] if found else ""
 
 
-def _all(config: Config, places: Sequence[str], host: Host) -> Tuple[Found, ...]:
+def _all(config: Config, places: Sequence[str], host: Host) -> tuple[Found, ...]:
     answers = of_each(lambda at: _ask(config, at, host), places)
     return tuple(answers[at] for at in places)
 
@@ -112,5 +112,5 @@ def _ask(config: Config, at: str, host: Host) -> Found:
         return Found(at, trouble.words)
 
 
-def _read_oplog_position(entry: Optional[Mapping[str, Any]]) -> Tuple[int, int, int]:
+def _read_oplog_position(entry: Mapping[str, Any] | None) -> tuple[int, int, int]:
     return (int(entry.get("t", -1)), int(entry["ts"].time), int(entry["ts"].inc)) if entry else (-1, 0, 0)

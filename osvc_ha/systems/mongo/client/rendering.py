@@ -6,7 +6,6 @@ import socket
 from collections.abc import Iterable
 from itertools import product
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import for_clients
@@ -27,7 +26,7 @@ def rendered(config: Config, name: str, others: Iterable[str], host: Host) -> st
     return render_mongod(config, name, ipv6=_any_ipv6_alone(names), withhold=not presentable(config, host), given=read_given(config, host))
 
 
-def is_rendered(text: str, config: Config, name: str, given: Optional[Tree] = None) -> bool:
+def is_rendered(text: str, config: Config, name: str, given: Tree | None = None) -> bool:
     """Is it what these keywords made, with any certificate, names and RECONNECTS? A mongod keeps the file of its start."""
     return any(text == render_mongod(config, name, *then, given=given) for then in _HISTORIES)
 
@@ -62,6 +61,6 @@ def _any_ipv6_alone(names: Iterable[str]) -> bool:
 def _ipv6_alone(name: str) -> bool:
     try:
         found = {family for family, *_ in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False
     return found == {socket.AF_INET6}

@@ -47,7 +47,7 @@ def _found(srv: str, at: str) -> bool:
 
     try:
         answer = dns.resolver.resolve(f"_mongodb._tcp.{srv}.", "SRV", lifetime=ASK_SECONDS)
-    except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+    except dns.resolver.NXDOMAIN, dns.resolver.NoAnswer:
         return False
     except dns.exception.DNSException:
         return True

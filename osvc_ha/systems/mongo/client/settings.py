@@ -6,7 +6,6 @@ import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import renewed
@@ -35,7 +34,7 @@ class Parameters(Tuner):
         super().__init__(Path(wanted.config.directory), host)
         self._peer = own_peer(wanted.config, wanted.member_at(wanted.local), host)
 
-    def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
+    def read(self, names: Collection[str]) -> tuple[str, Mapping[str, str]]:
         """Return the values as JSON."""
         with session(self._peer) as talk:
             process = talk.hello().get("topologyVersion", {}).get("processId")
@@ -82,7 +81,7 @@ OPTIONS = {
 def in_force(wanted: Desired, host: Host) -> Mapping[str, str]:
     """Map each keyword to value. What mongod does not tell is missing."""
     config = wanted.config
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     with suppress(Trouble), session(own_peer(config, wanted.member_at(wanted.local), host)) as talk:
         found["election_timeout"] = str(at(talk.ask("replSetGetConfig"), "config.settings.electionTimeoutMillis"))
         options = talk.ask("getCmdLineOpts").get("parsed", {})
@@ -101,7 +100,7 @@ def in_force(wanted: Desired, host: Host) -> Mapping[str, str]:
 SECONDS = 10.0
 
 
-def renewals(wanted: Desired, host: Host) -> Tuple[Renewal, ...]:
+def renewals(wanted: Desired, host: Host) -> tuple[Renewal, ...]:
     """Return nothing while it shows the certificate of ``tls_cert_key``, and where somebody else has configured it."""
     config = wanted.config
     text = host.read(configuration(config), lossy=True) if config.tls else None

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import after
 from osvc_ha.planner.errors import UnsafePlan
@@ -19,7 +17,7 @@ SECONDS = 3600.0
 NOT_PRIMARY = (189, 10107, 11602)
 
 
-def versions(wanted: Desired, host: Host) -> Tuple[Peer, str, str]:
+def versions(wanted: Desired, host: Host) -> tuple[Peer, str, str]:
     """Return the primary, the version of the data, and that of the programs. UnsafePlan while the members differ."""
     config = wanted.config
     found = {}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -53,12 +53,12 @@ def head(config: Config, cluster: Cluster, actual: Actual) -> str:
     return found if found in cluster.own_scope(config.path) else ""
 
 
-def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
+def place(config: Config, cluster: Cluster, node: str) -> tuple[str, int]:
     """Return its mongod."""
     return desired(config, cluster, Verb.FOLLOW).hosts[node], config.port
 
 
-def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
+def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> tuple[int, int]:
     """Return how many members have heard nothing from ``node`` for ``node_silence``; and how many there are.
 
     This node's is one of them: its own follower asks.

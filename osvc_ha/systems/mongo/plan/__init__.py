@@ -42,7 +42,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from itertools import takewhile
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ApplyError, ConfigError
@@ -150,7 +149,7 @@ def _holds(step: Step, left: Plan) -> bool:
     return len(ahead) < len(left) and all(each.do != "step-down" for each in ahead)
 
 
-def _what(step: Step) -> Tuple[str, str, Optional[Change]]:
+def _what(step: Step) -> tuple[str, str, Change | None]:
     change = dict(step.args).get("change")
     return step.do, step.on, Change.parse(change) if change else None
 

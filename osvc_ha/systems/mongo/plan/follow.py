@@ -9,8 +9,6 @@ Only one change is planned at a time: the step ``settle`` checks again after eac
 
 from __future__ import annotations
 
-from typing import Optional
-
 from osvc_ha.planner.renewal import renewal_steps
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, SetConfig
@@ -58,7 +56,7 @@ def _follow(actual: Actual, desired: Desired) -> Plan:
     return step, again
 
 
-def _one(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Step]:
+def _one(config: SetConfig, actual: Actual, desired: Desired) -> Step | None:
     return (
         _removal(config, actual, desired)
         or _vote_less(config, actual, desired)
@@ -67,7 +65,7 @@ def _one(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Step]:
     )
 
 
-def _removal(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Step]:
+def _removal(config: SetConfig, actual: Actual, desired: Desired) -> Step | None:
     for member in config.members:
         place = where(member, actual, desired)
         if not _is_gone(member, actual, desired) or not keeps_majority(without(config, member.host), actual, desired):
@@ -90,7 +88,7 @@ def _is_gone(member: Member, actual: Actual, desired: Desired) -> bool:
     return silent.silent_for >= desired.config.grace
 
 
-def _vote_less(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Step]:
+def _vote_less(config: SetConfig, actual: Actual, desired: Desired) -> Step | None:
     member = next_unvoted(config, actual, desired)
     if member is None:
         return None
@@ -100,7 +98,7 @@ def _vote_less(config: SetConfig, actual: Actual, desired: Desired) -> Optional[
     return reconfig("unvote", place, why, Change("unvote", member.host), desired, config, after, actual)
 
 
-def _vote_more(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Step]:
+def _vote_more(config: SetConfig, actual: Actual, desired: Desired) -> Step | None:
     node = next_voter(config, actual, desired)
     return vote(node, config, actual, desired) if node else None
 

@@ -10,8 +10,6 @@ say which member has which old name, by `osvc-ha mongo rename`.
 
 from __future__ import annotations
 
-from typing import Dict, Tuple
-
 from osvc_ha.cluster.addresses import address_of, is_address, is_loopback, refuse_loopback
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.planner.errors import ConfigError
@@ -20,10 +18,10 @@ from osvc_ha.systems.mongo.state import Actual, Desired, SetConfig
 
 from .topology import newest, of_set, place_of, primary, reports, where
 
-Pairs = Tuple[Tuple[str, str], ...]
+Pairs = tuple[tuple[str, str], ...]
 
 
-def known_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Tuple[Dict[str, str], str]:
+def known_hosts(config: Config, cluster: Cluster, scope: tuple[str, ...]) -> tuple[dict[str, str], str]:
     """Map each node to name, and why those cannot be members' names, or "": STOP and UNPROVISION work without."""
     try:
         return member_hosts(config, cluster, scope), ""
@@ -31,12 +29,12 @@ def known_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Tup
         return {node: cluster.node(node).address or node for node in scope}, str(error)
 
 
-def member_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Dict[str, str]:
+def member_hosts(config: Config, cluster: Cluster, scope: tuple[str, ...]) -> dict[str, str]:
     """Map each node to name. ConfigError for a node that has only an address, or a name that leads other nodes to themselves."""
     found = {node: _host(config, cluster.node(node), cluster) for node in scope}
     labelled = {name: node.address for name, node in cluster.nodes.items() if node.address} if not config.domain else {}
     refuse_loopback({**labelled, **found})
-    owners: Dict[str, str] = {}
+    owners: dict[str, str] = {}
     for node, host in found.items():
         other = owners.setdefault(host.lower(), node)
         if other != node:

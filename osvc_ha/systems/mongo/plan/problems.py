@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Optional
-
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, MemberView, SetConfig
 
 from .names import old_names
@@ -183,7 +181,7 @@ def unready(actual: Actual, desired: Desired) -> str:
     )
 
 
-def _without_primary(actual: Actual, desired: Desired) -> Optional[SetConfig]:
+def _without_primary(actual: Actual, desired: Desired) -> SetConfig | None:
     """Return the newest configuration of a set that has no primary and cannot elect one now; else None."""
     config = newest(actual, desired)
     return None if led(actual, desired) or config is None or keeps_majority(config, actual, desired) else config

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
-from typing import Optional
 
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.types import Plan, Step
@@ -77,7 +76,7 @@ def _may_be_in_a_set(actual: Actual, desired: Desired) -> bool:
     return bool(mine) and any(actual.views[node].initiated is not False for node in desired.staying)
 
 
-def _leave(hands_over: bool, actual: Actual, desired: Desired) -> Optional[Step]:
+def _leave(hands_over: bool, actual: Actual, desired: Desired) -> Step | None:
     """Return the reconfig that removes this node's member.
 
     None: it is in no set, or all others leave too, or it stays primary until it ends.

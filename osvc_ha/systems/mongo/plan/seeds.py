@@ -7,8 +7,6 @@ leaves the set: FOLLOW removes a member only after ``grace``, and UNPROVISION wa
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.cluster.seedlist import Seedlist, render_seedlist
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, Member
@@ -61,6 +59,6 @@ def withdraw(host: str, desired: Desired) -> Plan:
     return (Step("withdraw", desired.config.srv, why, (("host", host),)),)
 
 
-def _split(host: str) -> Tuple[str, int]:
+def _split(host: str) -> tuple[str, int]:
     name, _, port = host.rpartition(":")
     return name, int(port)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, MemberView
@@ -33,7 +32,7 @@ BY_HAND = 'if it is new, initiate the set by hand, once: docs/systems/mongo.md, 
 """Before 5.1 a mongod that is in no set does not count its collections."""
 LEAST_SECONDS = 1.0
 """Coming closer to the primary by this much is progress. Less may be the difference of two clocks."""
-Way = Tuple[float, float]
+Way = tuple[float, float]
 NOWHERE: Way = (0.0, float("inf"))
 
 
@@ -227,7 +226,7 @@ def _unfounded(actual: Actual, desired: Desired) -> str:
     return problems.late(actual, desired) if asked[0].node == desired.local else f"{asked[0].node} has to initiate the replica set first"
 
 
-def _not_empty(view: MemberView, mine: bool) -> Optional[str]:
+def _not_empty(view: MemberView, mine: bool) -> str | None:
     who = f"mongod on {view.node}"
     if view.health in (Health.ABSENT, Health.SILENT):
         return f"{who} {view.health.words}, and a new replica set begins only after every member has shown that it has no data"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.own_images import describe_other_image
 from osvc_ha.planner.measures import Group, Measures
@@ -47,7 +46,7 @@ MOST_SKEW = 5.0
 """Seconds. MongoDB itself tolerates more; log lines, TTL indexes and certificates do not."""
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Warnings although there is nothing to do; after TAKEOVER, why nobody was asked."""
     unasked = hindrance(actual, desired) if desired.verb is Verb.TAKEOVER else ""
     found = (
@@ -150,7 +149,7 @@ def _fact(node: str, actual: Actual, desired: Desired) -> str:
     return ", ".join([*words, *_part(member_of(node, actual, desired))])
 
 
-def _part(member: Optional[Member]) -> Iterator[str]:
+def _part(member: Member | None) -> Iterator[str]:
     if member is None:
         yield "not in the configuration"
         return

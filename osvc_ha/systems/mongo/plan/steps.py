@@ -43,15 +43,13 @@ CurrentConfigNotCommittedYet): read again, until the deadline. Before each attem
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, SetConfig
 from osvc_ha.systems.mongo.state.documents import Change
 
 from .topology import primary
 
-Args = Tuple[Tuple[str, str], ...]
+Args = tuple[tuple[str, str], ...]
 
 
 def group_step(do: str, on: str, why: str, desired: Desired, more: Args = (), needs: Follows = Follows.EVERYTHING) -> Step:

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.round_trips import far_ones
@@ -164,7 +163,7 @@ def _line_up(heir: Member, actual: Actual, desired: Desired) -> Iterator[Step]:
     )
 
 
-def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def takers(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the members that could become primary now: on instances that stay, or outside of the cluster."""
     config = configuration(actual, desired)
     places = [where(member, actual, desired) for member in config.members] if config is not None else []

@@ -24,8 +24,6 @@ When nobody is asked, ``hindrance`` says why, and the set elects by itself after
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan
 from osvc_ha.systems.mongo.state import Actual, Desired, Member, SetConfig
@@ -79,7 +77,7 @@ def _reason(config: SetConfig, actual: Actual, desired: Desired) -> str:
     return ""
 
 
-def heirs(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def heirs(config: SetConfig, actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return whom to ask, in this order: secondaries in sync whose instances stay, by priority, near ones first, then by their order in the
     set.
 

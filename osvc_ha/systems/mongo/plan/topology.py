@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from enum import Enum
-from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.systems.mongo.state import WELL, Actual, Desired, Health, Member, MemberView, Peer, SetConfig
 from osvc_ha.systems.mongo.state.setconfig import same_host
@@ -23,7 +22,7 @@ class Presence(Enum):
     SILENT = "silent"
 
 
-def of_set(actual: Actual, desired: Desired) -> Tuple[MemberView, ...]:
+def of_set(actual: Actual, desired: Desired) -> tuple[MemberView, ...]:
     """Return the mongods that belong to this set, in scope order: initiated under its name."""
     views = (actual.views[node] for node in desired.scope)
     return tuple(view for view in views if view.initiated and view.set_name == desired.config.replica_set)
@@ -44,7 +43,7 @@ def primary(actual: Actual, desired: Desired) -> str:
     return max(heads)[-1] if heads else ""
 
 
-def named(actual: Actual, desired: Desired) -> Tuple[str, str]:
+def named(actual: Actual, desired: Desired) -> tuple[str, str]:
     """Return (reporting node, primary) when a member reports a primary on one of our nodes that cannot be queried from here; else ("", "").
 
     A reported node that answers says itself what it is. One that refuses connections is no primary: the member has not noticed yet.
@@ -59,7 +58,7 @@ def named(actual: Actual, desired: Desired) -> Tuple[str, str]:
     return "", ""
 
 
-def configuration(actual: Actual, desired: Desired) -> Optional[SetConfig]:
+def configuration(actual: Actual, desired: Desired) -> SetConfig | None:
     """Return the configuration in force: the primary's; if that cannot be read, the newest that a majority of its own voters has."""
     head = actual.views.get(primary(actual, desired))
     if head is not None:
@@ -71,7 +70,7 @@ def configuration(actual: Actual, desired: Desired) -> Optional[SetConfig]:
     return None
 
 
-def newest(actual: Actual, desired: Desired) -> Optional[SetConfig]:
+def newest(actual: Actual, desired: Desired) -> SetConfig | None:
     """Return the newest configuration that any member has, in force or not: for sentences about a set that has lost its majority."""
     known = [view.config for view in of_set(actual, desired) if view.config is not None]
     return configuration(actual, desired) or max(known, key=lambda config: config.stamp, default=None)
@@ -128,18 +127,18 @@ def where(member: Member, actual: Actual, desired: Desired) -> str:
     return place_of(member.host, actual, desired)
 
 
-def member_of(node: str, actual: Actual, desired: Desired) -> Optional[Member]:
+def member_of(node: str, actual: Actual, desired: Desired) -> Member | None:
     """Return the node's entry in the set's configuration, if it has one."""
     config = newest(actual, desired)
     return config.at(host_of(node, actual, desired)) if config is not None else None
 
 
-def reports(place: str, actual: Actual, desired: Desired) -> Tuple[Peer, ...]:
+def reports(place: str, actual: Actual, desired: Desired) -> tuple[Peer, ...]:
     """Return what our members report about a member, each from its own heartbeats."""
     return tuple(peer for view in of_set(actual, desired) for peer in view.peers if peer.where == place)
 
 
-def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
+def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Peer | None:
     """Return what the primary reports about a member; if the primary runs on none of our nodes, the best report of our own members.
 
     None for the primary itself, and while there is no primary.
@@ -151,7 +150,7 @@ def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Optional[Pe
     return max(reported, key=lambda peer: (peer.healthy, -peer.silent_for, peer.optime), default=None)
 
 
-def unheard(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
+def unheard(place: str, actual: Actual, desired: Desired) -> Peer | None:
     """Return the report of the member that reached it last, when none reaches it now; else None.
 
     Not only the primary's: after a jump of its clock, one node would take the member for gone too early. A node that has just started and
@@ -192,7 +191,7 @@ def presence(member: Member, actual: Actual, desired: Desired) -> Presence:
     return Presence.GONE if heard and view is None else Presence.SILENT
 
 
-def well_voters(config: SetConfig, actual: Actual, desired: Desired) -> FrozenSet[int]:
+def well_voters(config: SetConfig, actual: Actual, desired: Desired) -> frozenset[int]:
     """Return the ids of the voters that take part."""
     return frozenset(member.id for member in config.voters if well(member, actual, desired))
 
@@ -202,7 +201,7 @@ def keeps_majority(config: SetConfig, actual: Actual, desired: Desired) -> bool:
     return len(well_voters(config, actual, desired)) >= config.majority
 
 
-def lag(place: str, actual: Actual, desired: Desired) -> Optional[float]:
+def lag(place: str, actual: Actual, desired: Desired) -> float | None:
     """Return the seconds behind the primary; None when unknown.
 
     Both times come from the primary's clock, which stamps each operation. An idle primary writes one every 10 s.

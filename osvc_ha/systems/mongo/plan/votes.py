@@ -8,8 +8,6 @@ changes, on the way to an odd one.
 
 from __future__ import annotations
 
-from typing import Optional, Tuple
-
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.mongo.state import Actual, Desired, Member, SetConfig
 from osvc_ha.systems.mongo.state.documents import Change
@@ -25,7 +23,7 @@ def wanted_votes(voters: int, ready: int) -> int:
     return total if total < 3 or total % 2 else total - 1
 
 
-def candidates(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def candidates(config: SetConfig, actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the nodes whose member could get its vote now, in scope order: managed by osvc_ha, placed, SECONDARY, and close to the
     primary.
     """
@@ -61,7 +59,7 @@ def may_vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> 
     return keeps_majority(_voting(node, config, actual, desired), actual, desired)
 
 
-def next_unvoted(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Member]:
+def next_unvoted(config: SetConfig, actual: Actual, desired: Desired) -> Member | None:
     """Return the member that loses its vote, because one is too many; None when none is.
 
     The last of the scope, and one that is down before one that runs. Never the primary, nor one that a person has configured specially.
@@ -101,7 +99,7 @@ def vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> Step
     return reconfig("vote", node, why, Change("vote", member.host, ((member.host, priority),)), desired, config, after, actual)
 
 
-def priorities(config: SetConfig, nodes: Tuple[str, ...], actual: Actual, desired: Desired) -> Optional[Step]:
+def priorities(config: SetConfig, nodes: tuple[str, ...], actual: Actual, desired: Desired) -> Step | None:
     """Return the reconfig that corrects the priorities of these nodes' voters; None when none differs."""
     wrong = []
     for member in config.voters:

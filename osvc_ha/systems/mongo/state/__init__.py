@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
 from osvc_ha.planner.renewal import Renewal
@@ -63,7 +62,7 @@ class Peer:
     trouble: str = ""
     silent_for: float = 0.0
     optime: float = 0.0
-    installed: Tuple[int, int] = (-1, -1)
+    installed: tuple[int, int] = (-1, -1)
     heard: bool = True
 
 
@@ -89,10 +88,10 @@ class MemberView:
     node: str
     health: Health
     trouble: str = ""
-    initiated: Optional[bool] = None
+    initiated: bool | None = None
     set_name: str = ""
-    has_data: Optional[bool] = None
-    databases: Tuple[str, ...] = ()
+    has_data: bool | None = None
+    databases: tuple[str, ...] = ()
     me: str = ""
     primary: str = ""
     state: str = ""
@@ -102,10 +101,10 @@ class MemberView:
     copied: float = 0.0
     elected: float = 0.0
     term: int = -1
-    config: Optional[SetConfig] = None
+    config: SetConfig | None = None
     committed: bool = False
     too_stale: bool = False
-    peers: Tuple[Peer, ...] = ()
+    peers: tuple[Peer, ...] = ()
     default_write_concern: str = ""
     journal_default: bool = True
     in_memory: bool = False
@@ -144,8 +143,8 @@ class Disk:
     config: bool = False
     has_data: bool = False
     secret_trouble: str = ""
-    reported: Optional[Seedlist] = None
-    log: Optional[int] = 0
+    reported: Seedlist | None = None
+    log: int | None = 0
     process: bool = False
     taken: str = ""
     data_folder: bool = True
@@ -172,7 +171,7 @@ class Actual:
     late: str = ""
     pid: int = 0
     tuning: Tuning = field(default_factory=Tuning)
-    renewals: Tuple[Renewal, ...] = ()
+    renewals: tuple[Renewal, ...] = ()
     in_force: Mapping[str, str] = field(default_factory=dict)
     round_trips: Mapping[str, int] = field(default_factory=dict)
 
@@ -203,18 +202,18 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    scope: Tuple[str, ...]
-    members: Tuple[str, ...]
-    staying: Tuple[str, ...]
+    scope: tuple[str, ...]
+    members: tuple[str, ...]
+    staying: tuple[str, ...]
     hosts: Mapping[str, str]
     first: bool
     majority: bool
-    waiting: Tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
     misnamed: str = ""
     unmounted: str = ""
     leaving: bool = False
-    lost: Tuple[str, ...] = ()
-    silent: Tuple[str, ...] = ()
+    lost: tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
     launches: bool = False
 
     def member_at(self, node: str) -> str:

@@ -8,15 +8,15 @@ from __future__ import annotations
 import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from osvc_ha.planner.errors import ObserveError, UnsafePlan
 
 from . import HIGHEST
 from .setconfig import ADDED, HALF, MARK, MOST_MEMBERS, MOST_VOTERS, Member, SetConfig, same_host, voting_changes
 
-Document = Dict[str, Any]
-Pairs = Sequence[Tuple[str, str]]
+Document = dict[str, Any]
+Pairs = Sequence[tuple[str, str]]
 
 HEARTBEAT_TIMEOUT = 10
 """MongoDB's own default, in seconds."""
@@ -33,7 +33,7 @@ class Change:
 
     do: str
     host: str = ""
-    priorities: Tuple[Tuple[str, int], ...] = ()
+    priorities: tuple[tuple[str, int], ...] = ()
     now: int = field(default=0, compare=False)
 
     def text(self) -> str:
@@ -96,7 +96,7 @@ def first_config(name: str, host: str, priority: int, election_timeout: int) -> 
     return {"_id": name, "version": 1, "members": [member], "settings": settings}
 
 
-def changed(document: Mapping[str, Any], change: Change) -> Optional[Document]:
+def changed(document: Mapping[str, Any], change: Change) -> Document | None:
     """Return the next configuration, with version + 1; None when nothing differs.
 
     UnsafePlan when the change no longer fits, because something else changed the configuration meanwhile.
@@ -179,7 +179,7 @@ def _priority(made: Document, old: SetConfig, change: Change) -> bool:
 
 
 def _remove(made: Document, old: SetConfig, change: Change) -> bool:
-    left: List[Any] = [entry for entry in made["members"] if not same_host(entry["host"], change.host)]
+    left: list[Any] = [entry for entry in made["members"] if not same_host(entry["host"], change.host)]
     differs = len(left) < len(made["members"])
     made["members"] = left
     return differs

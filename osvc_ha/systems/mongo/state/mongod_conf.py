@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from typing import Optional
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.systems.mongo.config import Config
@@ -21,7 +20,7 @@ RECONNECTS = {
 
 
 def render_mongod(
-    config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True, given: Optional[Tree] = None
+    config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True, given: Tree | None = None
 ) -> str:
     """Return mongod.conf, as YAML. host: the member's own name, without port. It has no secret, only the path of the keyfile.
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.planner.values import at
 
@@ -26,7 +26,7 @@ def list_obstacles(options: Mapping[str, Any], hello: Mapping[str, Any]) -> Iter
         yield "its data is encrypted, or is not WiredTiger's"
 
 
-def write_settings(options: Mapping[str, Any]) -> Dict[str, Any]:
+def write_settings(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the file of the keyword `settings`. The members need a keyfile, which alone would make every client log in."""
     found = {name: {key: options[name][key] for key in keys if key in options.get(name, ())} for name, keys in KEPT.items()}
     found |= {name: {key: value for key, value in options.get(name, {}).items() if key not in keys} for name, keys in REPLACED.items()}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
-from typing import Any, Dict, Optional, Tuple
+from typing import Any
 
 from . import Health, MemberView, Peer
 from .documents import parse_config
@@ -22,7 +22,7 @@ UNCOMPARED = re.compile(
 )
 
 
-def names_of(hosts: Mapping[str, str]) -> Dict[str, str]:
+def names_of(hosts: Mapping[str, str]) -> dict[str, str]:
     """Map each node to host:port, inverted and in one spelling, for ``where``."""
     return {spelled(at): node for node, at in hosts.items()}
 
@@ -89,7 +89,7 @@ def _copied(progress: Reply) -> float:
     return float(progress.get("approxTotalBytesCopied", 0) or 0) + float(progress.get("appliedOps", 0) or 0)
 
 
-def _counted(replies: Mapping[str, Reply]) -> Optional[bool]:
+def _counted(replies: Mapping[str, Reply]) -> bool | None:
     """A mongod that is not initiated lists no databases. From 5.1 on it counts the collections of users."""
     count = replies.get("serverStatus", {}).get("catalogStats", {}).get("collections")
     return None if count is None else int(count) > 0
@@ -111,7 +111,7 @@ def _state(hello: Reply, status: Reply, own: Reply) -> str:
 STATES = {0: "STARTUP", 1: "PRIMARY", 2: "SECONDARY", 3: "RECOVERING", 5: "STARTUP2", 7: "ARBITER", 9: "ROLLBACK", 10: "REMOVED"}
 
 
-def _peer(entry: Reply, status: Reply, names: Mapping[str, str], config: Optional[SetConfig]) -> Peer:
+def _peer(entry: Reply, status: Reply, names: Mapping[str, str], config: SetConfig | None) -> Peer:
     heard = float(entry.get("lastHeartbeatRecv", 0) or 0)
     member = config.at(str(entry.get("name", ""))) if config is not None else None
     healthy = bool(entry.get("health", 0))
@@ -138,7 +138,7 @@ def _silence(since: float, status: Reply) -> float:
     return max(0.0, min(now - since, up))
 
 
-def _installed(entry: Reply) -> Tuple[int, int]:
+def _installed(entry: Reply) -> tuple[int, int]:
     return int(entry.get("configTerm", -1)), int(entry.get("configVersion", -1))
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import host
@@ -36,7 +35,7 @@ class Member:
     hidden: bool = False
     delay: int = 0
     build_indexes: bool = True
-    tags: Tuple[Tuple[str, str], ...] = ()
+    tags: tuple[tuple[str, str], ...] = ()
 
     @property
     def special(self) -> bool:
@@ -81,16 +80,16 @@ class SetConfig:
     name: str
     version: int
     term: int
-    members: Tuple[Member, ...]
+    members: tuple[Member, ...]
     id: str = ""
 
     @property
-    def stamp(self) -> Tuple[int, int]:
+    def stamp(self) -> tuple[int, int]:
         """The higher one belongs to the newer configuration."""
         return self.term, self.version
 
     @property
-    def voters(self) -> Tuple[Member, ...]:
+    def voters(self) -> tuple[Member, ...]:
         """Members with a vote."""
         return tuple(member for member in self.members if member.votes > 0)
 
@@ -106,7 +105,7 @@ class SetConfig:
         highest = max(taken, default=-1) + 1
         return highest if highest <= HIGHEST_ID else min(set(range(HIGHEST_ID + 1)) - taken)
 
-    def at(self, host: str) -> Optional[Member]:
+    def at(self, host: str) -> Member | None:
         """Return the member with that host:port; names are compared as in DNS."""
         return next((member for member in self.members if same_host(member.host, host)), None)
 
@@ -135,7 +134,7 @@ def spelled(at: str) -> str:
         return at.lower()
 
 
-def voting_changes(old: SetConfig, new: SetConfig) -> FrozenSet[int]:
+def voting_changes(old: SetConfig, new: SetConfig) -> frozenset[int]:
     """Return the ids of members that gain or lose a vote.
 
     With more than one, two majorities may not overlap (4.4 and later refuse that).

@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.planner.errors import UnsafePlan
 
@@ -30,12 +30,12 @@ class Report:
     trouble: str = ""
     there: bool = True
     state: str = ""
-    optime: Tuple[int, int, int] = (-1, 0, 0)
-    document: Optional[Mapping[str, Any]] = None
+    optime: tuple[int, int, int] = (-1, 0, 0)
+    document: Mapping[str, Any] | None = None
     denied: bool = False
 
     @property
-    def config(self) -> Optional[SetConfig]:
+    def config(self) -> SetConfig | None:
         """The document as a SetConfig. ObserveError when it is no configuration."""
         return parse_config(self.document) if self.document else None
 
@@ -47,11 +47,11 @@ class Remains:
     ``survivors``: host:port of the members that are left, as a person says. ``reports``: what each member reports.
     """
 
-    survivors: Tuple[str, ...]
-    reports: Tuple[Report, ...]
+    survivors: tuple[str, ...]
+    reports: tuple[Report, ...]
 
     @property
-    def named(self) -> Tuple[Report, ...]:
+    def named(self) -> tuple[Report, ...]:
         """The survivors' reports."""
         return tuple(report for report in self.reports if self.survives(report.host))
 
@@ -66,7 +66,7 @@ class Remains:
         """Is that member one of the survivors?"""
         return any(same_host(host, survivor) for survivor in self.survivors)
 
-    def report(self, host: str) -> Optional[Report]:
+    def report(self, host: str) -> Report | None:
         """Return the report of that member."""
         return next((report for report in self.reports if same_host(report.host, host)), None)
 
@@ -128,7 +128,7 @@ def _leader(config: SetConfig, remains: Remains) -> str:
     return max(fit, key=lambda report: _priority(config.at(report.host))).host if fit else ""
 
 
-def _may_lead(member: Optional[Member]) -> bool:
+def _may_lead(member: Member | None) -> bool:
     return member is not None and (member.electable or _gets_vote(member))
 
 
@@ -137,7 +137,7 @@ def _gets_vote(member: Member) -> bool:
     return member.ours and not member.votes
 
 
-def _priority(member: Optional[Member]) -> float:
+def _priority(member: Member | None) -> float:
     return member.priority if member is not None else 0.0
 
 
@@ -171,7 +171,7 @@ def forced(remains: Remains) -> Document:
     return made
 
 
-def dropped(remains: Remains) -> Tuple[str, ...]:
+def dropped(remains: Remains) -> tuple[str, ...]:
     """Return the members that the forced configuration removes."""
     config = remains.base.config
     return tuple(member.host for member in config.members if not remains.survives(member.host)) if config is not None else ()

@@ -6,7 +6,7 @@ import json
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.cluster.addresses import address_of, is_address
 from osvc_ha.cluster.networks import has_table
@@ -48,13 +48,13 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     )
 
 
-def _parse_json(files: Mapping[str, str], name: str) -> Dict[str, Any]:
+def _parse_json(files: Mapping[str, str], name: str) -> dict[str, Any]:
     with suppress(ValueError, TypeError):
         return dict(json.loads(files.get(name, "")))
     return {}
 
 
-def _find_addresses(cluster: Cluster, last: Mapping[str, str]) -> Dict[str, str]:
+def _find_addresses(cluster: Cluster, last: Mapping[str, str]) -> dict[str, str]:
     """The agents forget the labels of a silent node."""
     found = {node: address for node, address in last.items() if node in cluster.nodes}
     for name, node in cluster.nodes.items():

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
-from typing import Dict, Optional
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.networks import NUMBERS, PORT, STORE, name_device
@@ -24,14 +23,14 @@ MTU = 1500
 NOBODY = "00:00:00:00:00:00"
 
 
-def read_gateway(config: Config, host: Host) -> Optional[str]:
+def read_gateway(config: Config, host: Host) -> str | None:
     """Ask the engine each time, because `docker network prune` removes the network on a node without containers."""
     if not (found := open_engine(DOCKER, host).find_network(config.network)):
         return ""
     return found.gateway if found.labels.get(LABEL) == config.path else None
 
 
-def list_devices(config: Config) -> Dict[str, str]:
+def list_devices(config: Config) -> dict[str, str]:
     """Map each of our interfaces to its alias; to "" if it is not on the bridge."""
     names = (name for _, name in socket.if_nameindex() if name.startswith(config.bridge) and name != config.bridge)
     found = {name: interface for name in names if (interface := read_interface(name))}

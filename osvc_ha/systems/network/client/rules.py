@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import chains
@@ -45,7 +44,7 @@ def drops_unpublished(config: Config, listed: str, host: Host) -> bool:
     return "UNPUBLISHED PORT DROP" in host.run([config.nft, "list", "chain", "ip", "docker-bridges", chain], SECONDS).out
 
 
-def read_accepted(config: Config, host: Host) -> Tuple[str, ...]:
+def read_accepted(config: Config, host: Host) -> tuple[str, ...]:
     """Return our rules in the table `filter`."""
     lines = _ask([*IPTABLES, "-S"], "iptables", host).splitlines()
     return tuple(line.removeprefix("-A ") for line in lines if f"--comment {config.bridge} " in line)

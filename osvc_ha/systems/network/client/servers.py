@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import signal
 from collections.abc import Iterable
-from typing import Dict, List
 
 from osvc_ha.agents import servers
 from osvc_ha.host import Host
@@ -18,7 +17,7 @@ START_SECONDS = 30.0
 END_SECONDS = 5.0
 
 
-def find_servers(config: Config, files: Iterable[str], host: Host) -> Dict[str, int]:
+def find_servers(config: Config, files: Iterable[str], host: Host) -> dict[str, int]:
     """Map each server that has a file to its pid, which is 0 if it does not run."""
     return {name: _find_pid(config, name, host) for name in (file.removesuffix(CONF) for file in files if file.endswith(CONF))}
 
@@ -32,7 +31,7 @@ def _is_server(process: processes.Process, config: Config, name: str) -> bool:
     return process.has(str(config.file(name + CONF)), "-f", "--conf-file") and processes.shares(process.pid, "pid")
 
 
-def _list_pids(config: Config, name: str, host: Host) -> List[int]:
+def _list_pids(config: Config, name: str, host: Host) -> list[int]:
     """An earlier proxy runs on until its last session ends."""
     return [process.pid for process in processes.search(lambda process: _is_server(process, config, name), host)]
 
@@ -62,7 +61,7 @@ def load_server(config: Config, step: Step, host: Host) -> None:
     host.replace(config.file(name + LOADED), step.arg("checksum"))
 
 
-def _start(argv: List[str], host: Host) -> None:
+def _start(argv: list[str], host: Host) -> None:
     done = host.run(argv, START_SECONDS)
     if done.code:
         raise ApplyError(done.words)

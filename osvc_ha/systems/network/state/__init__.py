@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.networks import Table
 from osvc_ha.cluster.node_ports import Restriction
@@ -12,7 +12,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network.config import STARTED, Config
 
 # Mapping of (IP version, hook) to the rules of iptables there.
-Closing = Mapping[Tuple[int, str], Sequence[str]]
+Closing = Mapping[tuple[int, str], Sequence[str]]
 
 
 class Tunnel(NamedTuple):
@@ -30,7 +30,7 @@ class Forward(NamedTuple):
     """Describes a store. port: where its clients connect. listener: the node's own one for it."""
 
     port: int
-    listener: Tuple[str, int]
+    listener: tuple[str, int]
 
 
 @dataclass(frozen=True)
@@ -44,16 +44,16 @@ class Actual:
     files: Mapping[str, str] = field(default_factory=dict, repr=False)
     addresses: Mapping[str, str] = field(default_factory=dict)
     servers: Mapping[str, int] = field(default_factory=dict)
-    gateway: Optional[str] = ""
+    gateway: str | None = ""
     devices: Mapping[str, str] = field(default_factory=dict)
     rules: str = ""
     """The checksum of the rules in the kernel."""
-    accepted: Tuple[str, ...] = ()
+    accepted: tuple[str, ...] = ()
     """Our rules in the table `filter` of iptables."""
     admitted: bool = False
     """The firewall lets the bridge through to private stores."""
     detours: Mapping[str, str] = field(default_factory=dict)
-    unreached: Tuple[str, ...] = ()
+    unreached: tuple[str, ...] = ()
     closing: Closing = field(default_factory=dict, repr=False)
     """The rules in the kernel that keep other machines out."""
     versions: Sequence[int] = (4,)
@@ -78,9 +78,9 @@ class Desired:
     verb: Verb
     config: Config
     local: str = ""
-    nodes: Tuple[str, ...] = ()
-    table: Optional[Table] = None
+    nodes: tuple[str, ...] = ()
+    table: Table | None = None
     stores: Mapping[str, Forward] = field(default_factory=dict)
     closed: Mapping[str, Restriction] = field(default_factory=dict)
-    hosts: Tuple[Restriction, ...] = ()
-    mistakes: Tuple[str, ...] = ()
+    hosts: tuple[Restriction, ...] = ()
+    mistakes: tuple[str, ...] = ()

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_network
-from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.networks import MOST_NODES, NODE, ONE, PORT, Member, Table
 
@@ -26,7 +25,7 @@ def find_relay_port(node: str, desired: Desired) -> int:
     return PORT + 1 + desired.nodes.index(node)
 
 
-def list_accepted(desired: Desired) -> Tuple[str, ...]:
+def list_accepted(desired: Desired) -> tuple[str, ...]:
     """Return what has to pass the table `filter` of Docker and ufw, as iptables lists it. No other table can overrule that one."""
     bridge = desired.config.bridge
     mark = f"-m comment --comment {bridge} -j ACCEPT"
@@ -70,7 +69,7 @@ def render_removal(bridge: str) -> str:
     return "".join(f"table {family} {bridge}\ndelete table {family} {bridge}\n" for family in FAMILIES)
 
 
-def render_rules(table: Table, addresses: Mapping[str, str], desired: Desired) -> Tuple[str, str]:
+def render_rules(table: Table, addresses: Mapping[str, str], desired: Desired) -> tuple[str, str]:
     """Return the checksum of the rules, and the commands that replace them in one transaction."""
     rules = _Rules(table, addresses, desired)
     bridge = desired.config.bridge
@@ -108,10 +107,10 @@ class _Rules:
         table = self._table
         return _spell_set((*(table.find_address(member, node) for member in members for node in table.nodes), *more))
 
-    def _list_peers(self, *networks: str) -> List[Member]:
+    def _list_peers(self, *networks: str) -> list[Member]:
         return [member for member in self._members if member.networks.keys() & {*networks}]
 
-    def _list_reach(self) -> List[str]:
+    def _list_reach(self) -> list[str]:
         """The nodes reach each container and each container reaches them, as under Compose."""
         table = self._table
         gateways = [table.find_gateway(node) for node in table.nodes]
@@ -125,7 +124,7 @@ class _Rules:
             "drop",
         ]
 
-    def list_bridged(self) -> Dict[str, List[str]]:
+    def list_bridged(self) -> dict[str, list[str]]:
         """Return the chains for what passes the bridge."""
         subnet = self._table.subnet
         resolver = self._table.resolver
@@ -140,7 +139,7 @@ class _Rules:
             ],
         }
 
-    def list_routed(self) -> Dict[str, List[str]]:
+    def list_routed(self) -> dict[str, list[str]]:
         """Return the chains for what enters, leaves or passes the node."""
         ip = self._ip
         nodes = self._nodes
@@ -201,7 +200,7 @@ class _Rules:
                 port = find_relay_port(node, self._desired)
                 yield f"{self._ip} saddr {self._nodes} fib daddr type local udp dport {port} dnat {self._ip} to {target}:{PORT}"
 
-    def _list_udp(self) -> Iterator[Tuple[str, int, int]]:
+    def _list_udp(self) -> Iterator[tuple[str, int, int]]:
         for member in (member for member in self._members if member.kind == ONE):
             yield from ((self._table.find_address(member, ""), outer, inner) for outer, inner in member.udp)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator
-from typing import Dict, List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.networks import NODE, STORE, Member, Table
 from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
@@ -49,7 +49,7 @@ defaults
 class View(NamedTuple):
     """Describes one resolver. forwards: it asks the node's resolvers for all other names."""
 
-    networks: Tuple[str, ...]
+    networks: tuple[str, ...]
     forwards: bool
 
 
@@ -58,12 +58,12 @@ def is_shut_in(member: Member, table: Table) -> bool:
     return bool(member.networks) and member.networks.keys() <= {*table.internal} and member.kind != NODE
 
 
-def assign_resolvers(table: Table) -> Dict[int, Tuple[View, List[Member]]]:
+def assign_resolvers(table: Table) -> dict[int, tuple[View, list[Member]]]:
     """Map the port of each resolver to its view and its clients. A view keeps its port while others come and go."""
-    clients: Dict[View, List[Member]] = {}
+    clients: dict[View, list[Member]] = {}
     for member in (member for member in table.members.values() if member.kind != STORE):
         clients.setdefault(View(tuple(sorted(member.networks)), not member.own_dns and not is_shut_in(member, table)), []).append(member)
-    found: Dict[int, Tuple[View, List[Member]]] = {}
+    found: dict[int, tuple[View, list[Member]]] = {}
     for view in sorted(clients):
         first = int.from_bytes(hashlib.sha256(repr(tuple(view)).encode()).digest()[:4], "big")
         ports = (PORTS[(first + step) % len(PORTS)] for step in range(len(PORTS)))
@@ -71,7 +71,7 @@ def assign_resolvers(table: Table) -> Dict[int, Tuple[View, List[Member]]]:
     return found
 
 
-def render_servers(table: Table, desired: Desired) -> Dict[str, Dict[str, str]]:
+def render_servers(table: Table, desired: Desired) -> dict[str, dict[str, str]]:
     """Map each server to its files."""
     found = {f"dns{port}": _render_resolver(port, view, table, desired) for port, (view, _) in assign_resolvers(table).items()}
     if desired.stores:
@@ -79,7 +79,7 @@ def render_servers(table: Table, desired: Desired) -> Dict[str, Dict[str, str]]:
     return found
 
 
-def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> Dict[str, str]:
+def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> dict[str, str]:
     stem = f"dns{port}"
     rows = list(table.list_names(view.networks, desired.local))
     settings = RESOLVER.format(port=port, address=table.resolver, stem=desired.config.file(stem), pid=PID, hosts=HOSTS, domains=DOMAINS)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Dict, List, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -27,7 +27,7 @@ class Survey(NamedTuple):
     """
 
     actual: Actual
-    due: Dict[str, List[Difference]]
+    due: dict[str, list[Difference]]
     trouble: str = ""
     behind: str = ""
 
@@ -57,7 +57,7 @@ def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
     return found
 
 
-def restart(config: Config, cluster: Cluster, nodes: List[str], host: Host, report: Callable[[str], None]) -> None:
+def restart(config: Config, cluster: Cluster, nodes: list[str], host: Host, report: Callable[[str], None]) -> None:
     """Restart the members in turn. ApplyError at the first member that does not come back, and when a value is not in force at the end."""
     wanted = desired(config, cluster, Verb.START)
     leader = _await(config, cluster, host).actual.stored.leader
@@ -81,8 +81,8 @@ def restart(config: Config, cluster: Cluster, nodes: List[str], host: Host, repo
 
 def _await(config: Config, cluster: Cluster, host: Host) -> Survey:
     """Wait until all follow the leader, and have replayed its start: from its WAL a replica learns that it may have less."""
-    looks: List[Survey] = []
-    reached: List[int] = []
+    looks: list[Survey] = []
+    reached: list[int] = []
 
     def trouble() -> str:
         found = survey(config, cluster, host)

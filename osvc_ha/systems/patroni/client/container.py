@@ -7,7 +7,6 @@ import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import List, Tuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
@@ -35,7 +34,7 @@ def name_container(config: Config) -> str:
     return f"osvc_ha.{config.scope}.{hashlib.sha256(config.directory.encode()).hexdigest()[:6]}"
 
 
-def supply_scripts(config: Config, patroni: str, host: Host) -> List[str]:
+def supply_scripts(config: Config, patroni: str, host: Host) -> list[str]:
     """Write the files that a container needs, and return the options that mount the node's programs. patroni: "" for the tools alone."""
     own_folder(config.file(HOME), config.user)
     loan = loader.plan_loan(config, patroni, host) if patroni else loader.Loan({}, [])
@@ -51,7 +50,7 @@ def supply_scripts(config: Config, patroni: str, host: Host) -> List[str]:
     return [f"--volume={path}:{loader.NODE}{path}:ro" for path in loan.paths]
 
 
-def _list_options(config: Config, image: Image, host: Host) -> List[str]:
+def _list_options(config: Config, image: Image, host: Host) -> list[str]:
     scripts = config.file(SCRIPTS)
     home = config.file(HOME)
     mounts = [f"{config.directory}:{config.directory}:ro", f"{home}:{home}"] if home.is_dir() else []
@@ -65,26 +64,26 @@ def _list_options(config: Config, image: Image, host: Host) -> List[str]:
     return [*options, *(f"--volume={mount}" for mount in mounts), *(f"--env={name}={value}" for name, value in variables.items())]
 
 
-def _list_repositories(text: str) -> List[str]:
+def _list_repositories(text: str) -> list[str]:
     """Return the folders in pgBackRest's configuration. The path of a bucket, such as /, is no folder of this node."""
     remote = {line.strip().partition("-")[0] for line in REMOTE.findall(text)}
     found = [match[1] for match in REPOSITORY.finditer(text) if match[0].strip().partition("-")[0] not in remote]
     return found if found or remote else ["/var/lib/pgbackrest"]
 
 
-def enter_image(config: Config, image: Image, host: Host, *options: str) -> Tuple[str, ...]:
+def enter_image(config: Config, image: Image, host: Host, *options: str) -> tuple[str, ...]:
     """Return what goes in front of a command that runs in a new container. It gets the caller's variables of libpq."""
     variables = (f"--env={name}" for name in (*VARIABLES, "LANGUAGE=C", "PGCONNECT_TIMEOUT=10"))
     own = translate_reference(config.engine, image.id, host)
     return open_engine(config.engine, host).spell_run(own, ["-i", *_list_options(config, image, host), *variables, *options])
 
 
-def enter_programs(config: Config, host: Host) -> Tuple[str, ...]:
+def enter_programs(config: Config, host: Host) -> tuple[str, ...]:
     """Return what goes in front of ``config.program``, so that it is the program that reads this node's data."""
     return enter_image(config, find_data_image(config, host), host)
 
 
-def enter_running(config: Config, host: Host) -> Tuple[str, ...]:
+def enter_running(config: Config, host: Host) -> tuple[str, ...]:
     """Return what goes in front of a client in the running container; nothing if none runs. The engine would take twenty times as long."""
     noted = processes.pid_in(config.file(SCRIPTS) / PID, host)
     if not processes.confirm(noted, lambda process: process.argv[-1] == str(config.file(YML)), host):

@@ -8,7 +8,6 @@ import shutil
 import signal
 import sys
 from pathlib import Path
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import extras, processes, untrusted
@@ -45,12 +44,12 @@ LSN = r"[0-9A-F]+/[0-9A-F]+"
 WAL_SECONDS = "15"
 
 
-def _enter(config: Config, host: Host) -> Tuple[str, ...]:
+def _enter(config: Config, host: Host) -> tuple[str, ...]:
     """The node's programs run as root, because data that is to be imported has another owner."""
     return container.enter_programs(config, host) if config.image else ()
 
 
-def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
+def read_control(config: Config, data: Path, host: Host) -> dict[str, str]:
     """Return the control file of a data directory, in the words of pg_controldata; {} when it has none."""
     reported = host.run([*_enter(config, host), config.program("pg_controldata"), str(data)], env=plain_environment("")).out
     return {key: value.strip() for key, _, value in (line.partition(":") for line in reported.splitlines())}

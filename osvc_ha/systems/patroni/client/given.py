@@ -6,7 +6,7 @@ import json
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import ca_trouble, is_signed_with_ed25519, refuse_unfit
@@ -75,7 +75,7 @@ def _refuse_other_owner(config: Config) -> None:
         raise ConfigError(f"{data} belongs to uid {owner}, and image={config.image} would run as {config.user}; {back}")
 
 
-def _refuse_unfit(config: Config, copies: Dict[str, str], address: str, host: Host) -> None:
+def _refuse_unfit(config: Config, copies: dict[str, str], address: str, host: Host) -> None:
     """Only files that differ from Patroni's copies are checked, because that is slow."""
     new = {name for name, text in copies.items() if host.read(config.file(name), lossy=True) != f"{MARK}{text}\n"}
     for name, keyword, file in ((ETCD_CA, "etcd_ca", config.etcd_ca), (TLS_CA, "tls_ca", config.tls_ca)):
@@ -92,14 +92,14 @@ def _refuse_unfit(config: Config, copies: Dict[str, str], address: str, host: Ho
         raise ConfigError(f"tls_cert={config.tls_cert}: {error}") from error
 
 
-def in_force(config: Config, host: Host) -> Dict[str, Any]:
+def in_force(config: Config, host: Host) -> dict[str, Any]:
     """Return our patroni.yml; {} when there is none."""
     with suppress(ValueError, TypeError):
         return _noted(dict(json.loads((host.read(config.file(YML), lossy=True) or "").removeprefix(MARK))))
     return {}
 
 
-def _noted(document: Dict[str, Any]) -> Dict[str, Any]:
+def _noted(document: dict[str, Any]) -> dict[str, Any]:
     note(*(secret for _, secret in in_document(document)))
     return document
 
@@ -114,7 +114,7 @@ def _text(keyword: str, file: str, host: Host) -> str:
     return text
 
 
-def _settings(config: Config, host: Host) -> Dict[str, Any]:
+def _settings(config: Config, host: Host) -> dict[str, Any]:
     if not config.settings:
         return {}
     who = f"settings={config.settings}"

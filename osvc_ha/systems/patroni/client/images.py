@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from typing import Dict
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import find_image, translate_reference
@@ -27,7 +26,7 @@ for library in /lib/*/libc.so.6 /lib64/libc.so.6 /usr/lib/libc.so.6; do "$librar
 echo probed
 """
 # An id never gets other contents.
-_PROBED: Dict[str, Image] = {}
+_PROBED: dict[str, Image] = {}
 
 
 def examine_image(config: Config, reference: str, host: Host) -> Image:

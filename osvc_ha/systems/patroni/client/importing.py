@@ -12,7 +12,7 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -86,7 +86,7 @@ def _copy_as_owner(source: Path, names: Iterable[str], target: Path, host: Host)
     if owner.st_uid == 0:
         _copy_without_links(source, names, target, host)
         return
-    rights: Tuple[str, ...] = ()
+    rights: tuple[str, ...] = ()
     if os.geteuid() == 0:
         run_program(host, "chown", "-R", str(owner.st_uid), str(target))
         # A container could also give its directory to a group such as shadow.
@@ -107,7 +107,7 @@ def _copy_without_links(source: Path, names: Iterable[str], target: Path, host: 
     run_program(host, *inside, *COPY, "-Lt", str(target), "--", text="\0".join(names))
 
 
-def _templates(source: Path, host: Host) -> Set[str]:
+def _templates(source: Path, host: Host) -> set[str]:
     """Return the folder of template1. It is 1, unless somebody has made that database anew."""
     if "1" in host.names(source / "base"):
         return {"1"}
@@ -163,12 +163,12 @@ class Opened(NamedTuple):
     settings: of the files. weak: roles whose passwords are stored as MD5. locales: (database, a locale that it needs).
     """
 
-    settings: Dict[str, str]
-    weak: List[str]
-    locales: List[Tuple[str, str]]
+    settings: dict[str, str]
+    weak: list[str]
+    locales: list[tuple[str, str]]
 
 
-def examine(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
+def examine(config: Config, given: Given, source: Path, file: Path, host: Host) -> list[str]:
     """Raise HaError when the import would fail, or the database would not be the same under Patroni. It may still run. Returns warnings."""
     version = untrusted.read_start(source, "PG_VERSION", 8).decode(errors="replace").strip()
     if not version or "global" not in host.names(source):
@@ -197,7 +197,7 @@ def examine(config: Config, given: Given, source: Path, file: Path, host: Host) 
     return warnings
 
 
-def _room(config: Config, source: Path, host: Host) -> List[str]:
+def _room(config: Config, source: Path, host: Host) -> list[str]:
     """Only a warning, because a file system may compress the copy, or share its blocks."""
     for link in (source / name for name in host.names(source)):
         if link.is_symlink() and not link.exists():
@@ -221,7 +221,7 @@ def _refuse_lacking(config: Config, given: Given, data: Path, found: Opened, hos
             raise ApplyError(f"{config.user} cannot read {name} {settings[name]}; put it on every node, or set ssl: off in `settings`")
 
 
-def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
+def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> list[str]:
     """Returns the roles whose passwords are stored as MD5. The copy gets its name when it is whole and on disk."""
     before = read_control(config, source, host)
     half = config.file(f"{DATA}.importing")
@@ -265,7 +265,7 @@ def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *mor
     return Opened(settings or {}, weak, locales)
 
 
-def _prepare(config: Config, given: Given, data: Path, source: Path, file: Path, host: Host) -> List[str]:
+def _prepare(config: Config, given: Given, data: Path, source: Path, file: Path, host: Host) -> list[str]:
     settings, weak, _ = _open(config, given, data, _within(file, source, data), host)
     write_settings(config, data, settings, str(file), host)
     return list(weak)

@@ -13,7 +13,7 @@ import shlex
 import shutil
 import sys
 from pathlib import Path
-from typing import Dict, List, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import PATH, plain_environment
@@ -35,8 +35,8 @@ if __name__ == "__main__":
 class Loan(NamedTuple):
     """Holds what a container gets from the node. scripts: name -> text. paths: are mounted below NODE."""
 
-    scripts: Dict[str, str]
-    paths: List[str]
+    scripts: dict[str, str]
+    paths: list[str]
 
 
 def plan_loan(config: Config, patroni: str, host: Host) -> Loan:
@@ -67,7 +67,7 @@ def _find_python(patroni: str, host: Host) -> str:
     return first[1] if first else sys.executable
 
 
-def _list_outermost(folders: List[str]) -> List[str]:
+def _list_outermost(folders: list[str]) -> list[str]:
     real = set(map(os.path.realpath, folders))
     return sorted(folder for folder in real if real.isdisjoint(map(str, Path(folder).parents)))
 
@@ -88,7 +88,7 @@ def _write_script(line: str) -> str:
     return f"#!/bin/sh\n{line}\n"
 
 
-def _run(argv: List[str], host: Host) -> str:
+def _run(argv: list[str], host: Host) -> str:
     done = host.run(argv, env=plain_environment(""))
     if done.code:
         raise ApplyError(f"{argv[0]}: {done.words}")

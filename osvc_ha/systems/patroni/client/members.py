@@ -6,7 +6,6 @@ import base64
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Dict, Tuple, Union
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
@@ -51,7 +50,7 @@ def _api(desired: Desired, given: Given, node: str) -> Api:
     return Api(f"{scheme}://{joined(desired.addresses[node], desired.config.rest_port)}", tls)
 
 
-def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError]:
+def ask(desired: Desired, given: Given, node: str) -> Answer | ObserveError:
     """Return what a node's Patroni says, or why it says nothing. One of another cluster on the same port does not count."""
     try:
         # /patroni says the same, but tries a dead PostgreSQL for a second first.
@@ -65,7 +64,7 @@ def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError
     )
 
 
-def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[str, ...]]:
+def ask_all(desired: Desired, given: Given) -> tuple[dict[str, Answer], tuple[str, ...]]:
     """Return the answers, and the nodes where nothing listens."""
     reported = of_each(lambda node: ask(desired, given, node), desired.nodes_to_ask).items()
     return {node: answer for node, answer in reported if isinstance(answer, Answer)}, tuple(
@@ -86,7 +85,7 @@ def login(config: Config, host: Host) -> Login:
 
 
 @contextmanager
-def prepare_client(desired: Desired, program: str, role: str, host: Host) -> Iterator[Tuple[Tuple[str, ...], Dict[str, str]]]:
+def prepare_client(desired: Desired, program: str, role: str, host: Host) -> Iterator[tuple[tuple[str, ...], dict[str, str]]]:
     """Yield the command and the variables with which one of PostgreSQL's programs logs in to this node's member."""
     config = desired.config
     own = login(desired.config, host)
@@ -109,13 +108,13 @@ def ask_server(desired: Desired, node: str, host: Host) -> Server:
     return server._replace(in_force=parameters.in_force_of(row))
 
 
-def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Dict[str, InForce]:
+def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> dict[str, InForce]:
     """Return what the other members run with."""
     running = [node for node, answer in answers.items() if node != desired.local and answer.state == "running"]
     return of_each(lambda node: ask_server(desired, node, host).in_force, running)
 
 
-def find_stray_servers(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple[str, ...]:
+def find_stray_servers(desired: Desired, answers: Mapping[str, Answer], host: Host) -> tuple[str, ...]:
     """Find PostgreSQL servers without their Patroni. A Patroni that is dead or hangs cannot demote its PostgreSQL, nor report it."""
 
     def is_primary(node: str) -> bool:
@@ -151,7 +150,7 @@ def _post(desired: Desired, node: str, route: str, body: object, failure: str, h
             raise ApplyError(f"{failure} ({status} {words}); {config.file(LOG)} there says why")
 
 
-def _logged_in(desired: Desired, node: str, host: Host) -> Tuple[Api, Dict[str, str]]:
+def _logged_in(desired: Desired, node: str, host: Host) -> tuple[Api, dict[str, str]]:
     settings = in_force(desired.config, host)
     known = settings.get("restapi", {}).get("authentication", {})
     secret = base64.b64encode(f"{known.get('username')}:{known.get('password')}".encode()).decode()
@@ -163,7 +162,7 @@ def _wake(desired: Desired, step: Step, host: Host) -> None:
     patch_config(desired, {"osvc_ha_wake": None}, host)
 
 
-def patch_config(desired: Desired, values: Dict[str, object], host: Host) -> None:
+def patch_config(desired: Desired, values: dict[str, object], host: Host) -> None:
     """Change the configuration in etcd through this node's Patroni. None removes a key."""
     api, headers = _logged_in(desired, desired.local, host)
     status, _ = api.call("PATCH", "/config", values, headers)
@@ -184,12 +183,12 @@ def head(config: Config, cluster: Cluster, actual: Actual) -> str:
     return actual.stored.leader if actual.stored.leader in cluster.nodes else ""
 
 
-def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
+def place(config: Config, cluster: Cluster, node: str) -> tuple[str, int]:
     """Return its PostgreSQL."""
     return address_of(cluster.node(node), cluster.resolved), config.port
 
 
-def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
+def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> tuple[int, int]:
     """Return how many replicas get nothing from a leader, and how many members there are."""
     wanted = desired(config, cluster, Verb.FOLLOW)
 

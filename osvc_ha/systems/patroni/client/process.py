@@ -10,7 +10,6 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import List
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -143,7 +142,7 @@ def _let_rewind_finish(patroni: int, config: Config, host: Host) -> None:
 def end_postgres(config: Config, seconds: float, host: Host) -> None:
     """End what a dead, hung or paused Patroni leaves running. seconds: for a fast shutdown."""
 
-    def left() -> List[int]:
+    def left() -> list[int]:
         return [other.pid for other in processes.search(lambda process: _works_on_data(config, process), host, ("postgres",))]
 
     server = postmaster(config, host)

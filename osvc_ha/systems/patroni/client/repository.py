@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import cached_property
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.host import Host
@@ -47,11 +47,11 @@ def run(config: Config, host: Host, word: str, *more: str, seconds: float = READ
     return done.out
 
 
-def _list_variables(config: Config) -> Dict[str, str]:
+def _list_variables(config: Config) -> dict[str, str]:
     return {**plain_environment(config.user), **pgbackrest_variables(config)}
 
 
-def backup_options(desired: Desired, kind: str, host: Host) -> Tuple[str, ...]:
+def backup_options(desired: Desired, kind: str, host: Host) -> tuple[str, ...]:
     """Return pgBackRest's options for a backup. A backup names its service, so that no other one takes the stanza for its own."""
     version = re.search(r"(\d+)\.(\d+)", host.run(["pgbackrest", "version"], env=plain_environment("")).out)
     named = version and (int(version[1]), int(version[2])) >= ANNOTATES
@@ -78,7 +78,7 @@ class Stanza:
         return bool(self.backups) or any(archive.get("max") for archive in self._contents.get("archive", ()))
 
     @cached_property
-    def sizes(self) -> Dict[str, int]:
+    def sizes(self) -> dict[str, int]:
         """The label of each backup -> the bytes of its database."""
         return {backup["label"]: backup["info"]["size"] for backup in self._contents.get("backup", ())}
 
@@ -90,7 +90,7 @@ class Stanza:
             (str((backup.get("annotation") or {}).get(OWNER, "")) for backup in backups if backup["label"] == self.backups[-1].label), ""
         )
 
-    def timelines(self, system: str) -> List[Timeline]:
+    def timelines(self, system: str) -> list[Timeline]:
         """List the timelines of this database. One that began before WAL was archived has no history file."""
         found = {backup.timeline: Timeline(backup.timeline) for backup in self.backups if backup.system == system}
         for repository, folder in self._archives(system):
@@ -102,10 +102,10 @@ class Stanza:
                     found.setdefault(int(name[:8], 16), Timeline(int(name[:8], 16)))
         return list(found.values())
 
-    def files(self, backup: Backup, timeline: Timeline) -> Set[str]:
+    def files(self, backup: Backup, timeline: Timeline) -> set[str]:
         """Return the archived WAL files of a timeline and its ancestors, from this backup on."""
         line = {f"{number:08X}" for number in (timeline.number, *(fork.timeline for fork in timeline.forks))}
-        found: Set[str] = set()
+        found: set[str] = set()
         for repository, folder in self._archives(backup.system):
             for name in self._list(repository, folder):
                 if SEGMENT.match(f"{name}00000000") and name[:8] in line and name >= backup.first[:16]:
@@ -114,14 +114,14 @@ class Stanza:
                     found |= {name[:24] for name in names if name[24:25] == "-" and not name.endswith(".tmp")}
         return found
 
-    def _archives(self, system: str) -> List[Tuple[str, str]]:
+    def _archives(self, system: str) -> list[tuple[str, str]]:
         own = (item for item in self._contents.get("archive", ()) if archive.system_of(self._contents, item) == system)
         return [(f"--repo={archive['database'].get('repo-key', 1)}", f"archive/{self.name}/{archive['id']}") for archive in own]
 
-    def _list(self, repository: str, folder: str) -> Dict[str, Any]:
+    def _list(self, repository: str, folder: str) -> dict[str, Any]:
         return dict(self._json("repo-ls", repository, folder))
 
-    def _info(self, *more: str) -> Dict[str, Any]:
+    def _info(self, *more: str) -> dict[str, Any]:
         return dict(next(iter(self._json("info", *more)), {}))
 
     def _json(self, word: str, *more: str) -> Any:
@@ -196,7 +196,7 @@ def source_stanza(name: str, take_over: bool, actual: Actual, desired: Desired, 
     return own
 
 
-def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], accept_gap: bool) -> Tuple[Source, int, str]:
+def choose(stanza: Stanza, time: datetime | None, number: int | None, accept_gap: bool) -> tuple[Source, int, str]:
     """Return what to restore, its timeline, and the first WAL file that is missing on the way. number: a timeline that a person names."""
     when = f" from before {time}" if time else ""
     backups = [backup for backup in stanza.backups if time is None or backup.ended < int(time.timestamp())]
@@ -219,7 +219,7 @@ def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], acce
     return Source(stanza.name, backup.label, backup.repository, target, last), timeline.number, missing
 
 
-def _reach(stanza: Stanza, backup: Backup, timeline: Timeline) -> Tuple[str, str]:
+def _reach(stanza: Stanza, backup: Backup, timeline: Timeline) -> tuple[str, str]:
     """Return the last WAL file before any gap, and the first missing one."""
     there = stanza.files(backup, timeline)
     last = ""

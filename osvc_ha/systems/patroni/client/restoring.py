@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from osvc_ha.host import Host
@@ -75,7 +75,7 @@ def unpack_backup(config: Config, actual: Actual, file: Path, host: Host) -> Non
 
 def name_aside(config: Config) -> Path:
     """Return where the data that a restore replaces is kept."""
-    return config.file(f"{DATA}.before-restore-{datetime.now(timezone.utc):%Y%m%dT%H%M%S}Z")
+    return config.file(f"{DATA}.before-restore-{datetime.now(UTC):%Y%m%dT%H%M%S}Z")
 
 
 def move_aside(config: Config, actual: Actual, aside: Path, host: Host) -> None:

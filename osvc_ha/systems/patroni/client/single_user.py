@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.sources.images import translate_reference
@@ -52,7 +52,7 @@ class Copy(NamedTuple):
     """Runs PostgreSQL's programs on a copy. inside: the words in front of a program. programs: their directory."""
 
     data: Path
-    inside: Tuple[str, ...]
+    inside: tuple[str, ...]
     programs: str
     host: Host
 

@@ -6,7 +6,7 @@ import json
 import logging
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any, Dict
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -47,7 +47,7 @@ def open_keys(desired: Desired, host: Host) -> Keys:
     return keys_of(desired, read_given(desired.config, host))
 
 
-def first_contact(desired: Desired) -> Dict[str, str]:
+def first_contact(desired: Desired) -> dict[str, str]:
     """Return the variables for a Patroni that starts while the etcd member of its node is down.
 
     patroni.yml names that member first, and Patroni ends if its first request fails.
@@ -65,7 +65,7 @@ def _member(desired: Desired, node: str, root: str = "") -> Api:
     return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS, login)
 
 
-def _status(desired: Desired, node: str) -> Dict[str, Any]:
+def _status(desired: Desired, node: str) -> dict[str, Any]:
     with suppress(ObserveError):
         reported = call(_member(desired, node), "maintenance/status")
         return {**reported, **reported.get("header", {})}

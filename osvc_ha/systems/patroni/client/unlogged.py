@@ -10,7 +10,6 @@ import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import List
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import give
@@ -80,7 +79,7 @@ def spell_loading(folder: Path) -> str:
     return _fill_statement(LOAD, folder)
 
 
-def decode_answers(answers: Sequence[str]) -> List[str]:
+def decode_answers(answers: Sequence[str]) -> list[str]:
     """Return the texts that the server has given in hex, without the empty ones."""
     return [os.fsdecode(bytes.fromhex(answer)) for answer in answers if answer]
 
@@ -96,7 +95,7 @@ def make_folder(folder: Path, user: str, host: Host) -> None:
 
 
 @contextmanager
-def open_sessions(first: Session, psql: Sequence[str], variables: Mapping[str, str]) -> Iterator[List[Session]]:
+def open_sessions(first: Session, psql: Sequence[str], variables: Mapping[str, str]) -> Iterator[list[Session]]:
     """Yield a session in each database that has unlogged tables. first: a session in any database. psql: with its login."""
     with ExitStack() as stack:
         sessions = []
@@ -130,10 +129,10 @@ def write_rows(sessions: Sequence[Session], folder: Path) -> None:
         session.fetch_json(f"{spell_writing(folder)}; COMMIT; SELECT 1", COPY_SECONDS)
 
 
-def load_rows(folder: Path, psql: Sequence[str], variables: Mapping[str, str], host: Host) -> List[str]:
+def load_rows(folder: Path, psql: Sequence[str], variables: Mapping[str, str], host: Host) -> list[str]:
     """Fill the empty unlogged tables of a server that runs, and return those that have failed."""
 
-    def ask(statements: str, more: Mapping[str, str]) -> List[str]:
+    def ask(statements: str, more: Mapping[str, str]) -> list[str]:
         done = host.run([*psql, *PSQL], COPY_SECONDS, UNLIMITED + statements, {**variables, **more})
         if done.code:
             raise ApplyError(f"the rows of unlogged tables cannot be loaded: {done.words}")

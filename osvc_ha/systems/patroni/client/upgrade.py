@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import english_environment, run_as
@@ -27,7 +26,7 @@ OUTDATED = (INITIALIZE, "history", "status", "optime/", "sync", "failsafe", "fai
 SETTINGS = ("postgresql.base.conf", "postgresql.auto.conf", "patroni.dynamic.json")
 
 
-def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
+def versions(config: Config, old: Config, host: Host) -> tuple[int, int]:
     """Return the major versions of the data, and of ``programs``.
 
     ConfigError unless that is an upgrade. old: with the programs of the data.
@@ -45,7 +44,7 @@ def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
     return before, after
 
 
-def find_images(config: Config, host: Host) -> Tuple[Image, Image]:
+def find_images(config: Config, host: Host) -> tuple[Image, Image]:
     """Return the image that has served the data, and that of the keyword. ConfigError unless the step needs an upgrade."""
     old = read_own_image(config, host)
     new = examine_image(config, config.image, host)

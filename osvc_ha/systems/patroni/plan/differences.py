@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Dict, List, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.values import at
 from osvc_ha.systems.patroni.config import LOG
@@ -62,7 +62,7 @@ class Difference(NamedTuple):
         return f"{self.name} is {self.has} instead of {self.wants or 'its default'}"
 
 
-def wanted_parameters(actual: Actual, desired: Desired) -> Dict[str, str]:
+def wanted_parameters(actual: Actual, desired: Desired) -> dict[str, str]:
     """Return what Patroni should give to PostgreSQL, by names in lower case."""
     own = {"postgresql": postgresql(actual, desired)} if desired.config.launch else actual.given.settings
     found = {**LIMITS, **_parameters(dynamic(actual, desired))}
@@ -72,12 +72,12 @@ def wanted_parameters(actual: Actual, desired: Desired) -> Dict[str, str]:
     return {name: text for name, text in texts.items() if name not in skipped and not BY_ROLE.match(name)}
 
 
-def _parameters(document: Mapping[str, Any]) -> Dict[str, Any]:
+def _parameters(document: Mapping[str, Any]) -> dict[str, Any]:
     found = at(document, "postgresql.parameters")
     return {name.lower(): value for name, value in found.items()} if isinstance(found, dict) else {}
 
 
-def differences(wanted: Mapping[str, str], server: InForce) -> List[Difference]:
+def differences(wanted: Mapping[str, str], server: InForce) -> list[Difference]:
     """List the differences of one member. They include what waits for a restart and is not in the keywords."""
     found = []
     for name in sorted({*wanted, *server.parameters}) if server.parameters else ():
@@ -107,7 +107,7 @@ def _cause_altered(name: str) -> str:
     return f"ALTER SYSTEM overrules it; on this member run `ALTER SYSTEM RESET {name}` and `SELECT pg_reload_conf()`"
 
 
-def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
+def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> list[str]:
     """Return the members to restart, in order. A replica goes first where it can, so a value that PostgreSQL refuses stops no leader."""
     replicas = sorted(due.keys() - {leader})
     first = [node for node in replicas if not all(difference.lowered for difference in due[node])]
@@ -199,11 +199,11 @@ def _rejects(rule: str) -> str:
     return words[2] if len(words) > 3 and words[0].startswith("host") and words[-1] == "reject" else ""
 
 
-def _has(document: Any, path: Tuple[str, ...]) -> bool:
+def _has(document: Any, path: tuple[str, ...]) -> bool:
     return not path or (isinstance(document, dict) and path[0] in document and _has(document[path[0]], path[1:]))
 
 
-def _unequal(first: Mapping[str, Any], other: Mapping[str, Any]) -> Iterator[Tuple[str, ...]]:
+def _unequal(first: Mapping[str, Any], other: Mapping[str, Any]) -> Iterator[tuple[str, ...]]:
     """Yield the paths of the values that both have, and that differ."""
     for key in sorted(first.keys() & other.keys()):
         if isinstance(first[key], dict) and isinstance(other[key], dict):

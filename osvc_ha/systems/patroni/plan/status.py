@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.secrecy import in_document
@@ -21,7 +20,7 @@ from .steps import heirs
 LITTLE_SPACE = 0.05
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return warnings of a member that runs."""
     parts = (_of_cluster, _of_member, _of_image, _of_archive, of_settings) if desired.local in actual.answers else ()
     return tuple(line for part in parts for line in part(actual, desired))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Optional, Tuple
+from typing import Any
 from urllib.parse import urlsplit
 
 from osvc_ha.planner.types import Follows, Plan, Step
@@ -26,7 +26,7 @@ def resolve(why: str, desired: Desired) -> Plan:
     return step("resolve", desired.local, why, desired) if why else ()
 
 
-def change(key: str, new: Optional[str], why: str, actual: Actual, desired: Desired, *touched: str) -> Plan:
+def change(key: str, new: str | None, why: str, actual: Actual, desired: Desired, *touched: str) -> Plan:
     """Set a key, or delete it, if it still is as it was seen. touched: keys that get a new revision with it."""
     payload = json.dumps([actual.stored.raw.get(key), new, *touched])
     return step("delete" if new is None else "set", key, why, desired, payload=payload, patience=RACE_SECONDS)
@@ -90,7 +90,7 @@ def stranger(actual: Actual, desired: Desired) -> str:
     return ""
 
 
-def heirs(actual: Actual) -> Tuple[str, ...]:
+def heirs(actual: Actual) -> tuple[str, ...]:
     """Return the replicas of which one would be elected now. With quorum commit they have to compare their WAL, so enough must answer."""
     stored = actual.stored
     found = [

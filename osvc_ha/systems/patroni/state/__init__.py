@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Dict, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.config import Config
@@ -88,7 +88,7 @@ class Given:
         parts = (self.settings.get("namespace", "service"), config.scope, self.settings.get("citus", {}).get("group", ""))
         return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
 
-    def derive_etcd_login(self, config: Config) -> Dict[str, str]:
+    def derive_etcd_login(self, config: Config) -> dict[str, str]:
         """Return Patroni's user of etcd, as patroni.yml has it; nothing without logins. Every node derives the same."""
         user = self.prefix(config)
         password = hashlib.pbkdf2_hmac("sha256", self.etcd_root.encode(), user.encode(), 1).hex()
@@ -132,12 +132,12 @@ class Actual:
     stored: Stored = field(default_factory=lambda: Stored({}))
     no_etcd: str = ""
     answers: Mapping[str, Answer] = field(default_factory=dict)
-    closed: Tuple[str, ...] = ()
+    closed: tuple[str, ...] = ()
     server: Server = field(default_factory=Server)
     last_error: str = ""
     long_log: bool = False
     etcd_heir: str = ""
-    strays: Tuple[str, ...] = ()
+    strays: tuple[str, ...] = ()
     now: float = 0.0
     others: Mapping[str, InForce] = field(default_factory=dict, repr=False)
     major: int = 0
@@ -164,19 +164,19 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    scope: Tuple[str, ...]
+    scope: tuple[str, ...]
     addresses: Mapping[str, str]
     etcd: Mapping[str, str]
-    staying: Tuple[str, ...] = ()
-    waiting: Tuple[str, ...] = ()
-    dead: Tuple[str, ...] = ()
-    silent: Tuple[str, ...] = ()
+    staying: tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
+    dead: tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
     restarts: bool = False
     last: bool = False
     owner: str = ""
     scheduled: bool = False
 
     @property
-    def nodes_to_ask(self) -> Tuple[str, ...]:
+    def nodes_to_ask(self) -> tuple[str, ...]:
         """The nodes that may answer. One without a heartbeat may: its agent alone may be down."""
         return tuple(node for node in dict.fromkeys((*self.scope, self.local)) if node in self.addresses and node not in self.silent)

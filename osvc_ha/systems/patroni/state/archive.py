@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 SEGMENT = re.compile(r"[0-9A-F]{24}\Z")
 HISTORY = re.compile(r"[0-9A-F]{8}\.history\Z")
@@ -33,7 +33,7 @@ class Timeline(NamedTuple):
     """
 
     number: int
-    forks: Tuple[Fork, ...] = ()
+    forks: tuple[Fork, ...] = ()
     begun: int = 0
 
 
@@ -69,7 +69,7 @@ def segment(name: str, size: int) -> int:
     return int(name[8:16], 16) * ((1 << 32) // size) + int(name[16:24], 16)
 
 
-def forks_in(history: str) -> Tuple[Fork, ...]:
+def forks_in(history: str) -> tuple[Fork, ...]:
     """Return the lines of a history file."""
     lines = re.findall(r"^(\d{1,10})\s+([0-9A-F]{1,8}/[0-9A-F]{1,8})[ \t]*(.*)", history, re.MULTILINE)
     return tuple(Fork(int(timeline), position(lsn), reason.strip()) for timeline, lsn, reason in lines)
@@ -80,7 +80,7 @@ def system_of(stanza: Mapping[str, Any], entry: Mapping[str, Any]) -> str:
     return next((str(database["system-id"]) for database in stanza["db"] if entry["database"].items() <= database.items()), "")
 
 
-def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
+def backups_in(stanza: Mapping[str, Any]) -> tuple[Backup, ...]:
     """List the backups from `pgbackrest info`, the oldest first.
 
     Before version 2.38 it has no positions, so the last WAL file stands for the end.
@@ -97,7 +97,7 @@ def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
     return tuple(sorted(found, key=lambda backup: backup.ended))
 
 
-def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline:
+def current_at(timelines: Sequence[Timeline], time: float | None) -> Timeline:
     """Return the timeline that has what clients saw at this time; the newest for None.
 
     Later failovers are followed: the last WAL file before a failover is archived only as a part of the next timeline.
@@ -111,7 +111,7 @@ def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline
     return found
 
 
-def base_of(backups: Sequence[Backup], timeline: Timeline) -> Optional[Backup]:
+def base_of(backups: Sequence[Backup], timeline: Timeline) -> Backup | None:
     """Return the newest backup from which the WAL leads to this timeline."""
     ends = {fork.timeline: fork.lsn for fork in timeline.forks}
     return next(

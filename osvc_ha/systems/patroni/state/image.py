@@ -48,7 +48,7 @@ def parse_image(text: str) -> Image:
     """Read ``Image.text``, after any comment. The container can write the key, so anything else is no image."""
     try:
         found = Image(**json.loads(text.strip().rpartition("\n")[2]))
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return Image()
     return found if list(map(type, found)) == list(map(type, Image())) and ID.match(found.id) else Image()
 

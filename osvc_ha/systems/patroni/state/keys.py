@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Dict, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from .image import Image, parse_image
 
@@ -80,7 +80,7 @@ class Stored:
 
     raw: Mapping[str, str]
 
-    def document(self, key: str) -> Dict[str, Any]:
+    def document(self, key: str) -> dict[str, Any]:
         """Return the JSON object in a key; {} when there is none."""
         try:
             found = json.loads(self.raw.get(key, ""))
@@ -99,12 +99,12 @@ class Stored:
         return bool(self.raw.get(INITIALIZE) and self.document(CONFIG))
 
     @property
-    def members(self) -> Dict[str, Dict[str, Any]]:
+    def members(self) -> dict[str, dict[str, Any]]:
         """What each has written of itself within the ttl."""
         return self._below("members/")
 
     @property
-    def standbys(self) -> Tuple[str, ...]:
+    def standbys(self) -> tuple[str, ...]:
         """The replicas that commits wait for."""
         return tuple(filter(None, str(self.document("sync").get("sync_standby") or "").split(",")))
 
@@ -114,12 +114,12 @@ class Stored:
         return bool(self.document(CONFIG).get("synchronous_mode")) and not self.document(CONFIG).get("standby_cluster")
 
     @property
-    def positions(self) -> Dict[str, Position]:
+    def positions(self) -> dict[str, Position]:
         """What each node has said of its data."""
         return {node: Position(**reported) for node, reported in self._below(HAS).items() if set(reported) == set(Position._fields)}
 
     @property
-    def source(self) -> Optional[Source]:
+    def source(self) -> Source | None:
         """The backup that the ordered restore reads; None if the order names none."""
         return Source(**self.document(SOURCE)) if set(self.document(SOURCE)) == set(Source._fields) else None
 
@@ -133,5 +133,5 @@ class Stored:
         """An empty one where the members run the node's packages."""
         return parse_image(self.raw.get(PINNED, ""))
 
-    def _below(self, folder: str) -> Dict[str, Dict[str, Any]]:
+    def _below(self, folder: str) -> dict[str, dict[str, Any]]:
         return {key[len(folder) :]: self.document(key) for key in self.raw if key.startswith(folder)}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
-from typing import Any, Dict, List
+from typing import Any
 
 from osvc_ha.planner.errors import ConfigError
 
@@ -74,9 +74,9 @@ def list_obstacles(found: Mapping[str, Any], roles: Sequence[str]) -> Iterator[s
     yield from (f"it has a role {role}, and osvc_ha needs that name; rename the role" for role in roles if role in found["roles"])
 
 
-def parse_command(text: str) -> Dict[str, str]:
+def parse_command(text: str) -> dict[str, str]:
     """Return the parameters in postmaster.opts, which has each argument in double quotes. ConfigError for another option."""
-    found: Dict[str, str] = {}
+    found: dict[str, str] = {}
     words = iter(text.strip().partition(' "')[2].removesuffix('"').split('" "'))
     for word in filter(None, words):
         letter = word[1:2]
@@ -106,7 +106,7 @@ def write_settings(found: Mapping[str, Any], networks: Sequence[str]) -> Documen
     return {"postgresql": {"parameters": parameters}, "bootstrap": {"pg_hba": [*rules, *closed]}}
 
 
-def _translate_rule(rule: Mapping[str, Any], networks: Sequence[str]) -> List[str]:
+def _translate_rule(rule: Mapping[str, Any], networks: Sequence[str]) -> list[str]:
     """The project's containers now come from the nodes' addresses. The container's own loopback is gone."""
     where = f"line {rule['line_number']} of its pg_hba.conf"
     if rule["error"]:

@@ -6,7 +6,7 @@ import json
 import math
 import re
 from collections.abc import Mapping
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.values import at
@@ -50,7 +50,7 @@ class Parameter(NamedTuple):
     source: str = ""
     at_start: bool = False
     pending: bool = False
-    filed: Optional[str] = None
+    filed: str | None = None
     valid: bool = False
     altered: bool = False
 
@@ -69,7 +69,7 @@ class Parameter(NamedTuple):
         amount = (int(found[1], 8) if found[1] and self.kind == "integer" else float(found[1] or found[2])) * scale
         return round(amount) if self.kind == "integer" else amount
 
-    def equal(self, first: str, other: Optional[str]) -> bool:
+    def equal(self, first: str, other: str | None) -> bool:
         """Are these two spellings of one value? pg_settings has six digits of a real."""
         if other is None or first == other:
             return first == other
@@ -89,8 +89,8 @@ class InForce(NamedTuple):
     """What a server runs with. parameters: by their names in lower case. rules: the lines of pg_hba.conf. errors: in its files."""
 
     parameters: Mapping[str, Parameter] = {}
-    rules: Tuple[str, ...] = ()
-    errors: Tuple[str, ...] = ()
+    rules: tuple[str, ...] = ()
+    errors: tuple[str, ...] = ()
 
 
 def spelled(value: object) -> str:
@@ -98,7 +98,7 @@ def spelled(value: object) -> str:
     return SPELLINGS.get(str(value).lower(), str(value).lower())
 
 
-def rules_in(text: str) -> Tuple[str, ...]:
+def rules_in(text: str) -> tuple[str, ...]:
     """Return the lines of a pg_hba.conf that count."""
     return tuple(" ".join(line.split()) for line in text.splitlines() if line.strip() and not line.lstrip().startswith("#"))
 
@@ -108,7 +108,7 @@ def in_force_of(row: str) -> InForce:
     try:
         parameters, rules, errors = json.loads(row)
         return InForce({name: Parameter(**fields) for name, fields in parameters.items()}, rules_in(rules), tuple(errors))
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return InForce()
 
 
@@ -117,7 +117,7 @@ def in_force_of(row: str) -> InForce:
 # Patroni has two configurations, and ignores without a word what stands in the wrong one. It takes some parameters from etcd alone.
 # For everything else patroni.yml wins. And it shows the configuration in etcd to unauthenticated clients, so no secret may go there.
 
-Document = Dict[str, Any]
+Document = dict[str, Any]
 # Numbers that Patroni takes from etcd alone -> the least that it takes. It replaces a smaller one by its default.
 LEAST = {
     "max_connections": "25",
@@ -144,8 +144,8 @@ class Placed(NamedTuple):
 
     dcs: Document
     own: Document
-    rules: List[str]
-    maps: List[str]
+    rules: list[str]
+    maps: list[str]
 
 
 def place(settings: Mapping[str, Any], launch: bool) -> Placed:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Dict, List
+from typing import Any
 
 from osvc_ha.planner.values import at
 
@@ -16,13 +16,13 @@ OF_THE_CLUSTER = ("archive_", "primary_", "recovery_target", "recovery_end_comma
 LOOPBACK = ("127.0.0.1", "127.0.0.1/32", "::1", "::1/128", "localhost", "samehost")
 
 
-def keep_own(parameters: Mapping[str, Any]) -> Dict[str, str]:
+def keep_own(parameters: Mapping[str, Any]) -> dict[str, str]:
     """Return the parameters that do not belong to the cluster."""
     found = {name.lower(): str(value) for name, value in parameters.items() if value is not None}
     return {name: value for name, value in found.items() if name not in REPLACED and not name.startswith(OF_THE_CLUSTER)}
 
 
-def merge_parameters(filed: Mapping[str, str], by_hand: Mapping[str, Any], settings: Mapping[str, Any]) -> Dict[str, str]:
+def merge_parameters(filed: Mapping[str, str], by_hand: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, str]:
     """Return what postgresql.conf gets. filed: from the data's own files. by_hand: from etcd. settings: the keyword's file."""
     placed = place(settings, True)
     given = (at(by_hand, "postgresql.parameters"), placed.dcs["postgresql"]["parameters"], placed.own["parameters"])
@@ -30,7 +30,7 @@ def merge_parameters(filed: Mapping[str, str], by_hand: Mapping[str, Any], setti
     return {**{name: value for layer in layers for name, value in keep_own(layer or {}).items()}, "listen_addresses": "*"}
 
 
-def translate_rules(settings: Mapping[str, Any]) -> List[str]:
+def translate_rules(settings: Mapping[str, Any]) -> list[str]:
     """Return the rules of the keyword's file, for callers that come from their own addresses again."""
     written = rules_in("\n".join(at(settings, "postgresql.pg_hba") or place(settings, True).rules))
     # No firewall of ours protects the plain container, so only its own networks may be trusted.

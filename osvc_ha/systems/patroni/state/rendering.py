@@ -8,7 +8,7 @@ import re
 import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Verb
@@ -31,7 +31,7 @@ PRIORITY = "failover_priority"
 NEAR_PRIORITY = 2
 
 
-def files(actual: Actual, desired: Desired) -> Dict[str, str]:
+def files(actual: Actual, desired: Desired) -> dict[str, str]:
     """Map each name to text. JSON is YAML, too, and no password can break out of it."""
     text = json.dumps(_member(actual, desired), indent=2, ensure_ascii=False)
     return {name: f"{MARK}{body}\n" for name, body in {**actual.given.copies, YML: text}.items()}
@@ -147,12 +147,12 @@ def _postgresql(password: str, placed: Placed, desired: Desired) -> Document:
     return merged(found, {"parameters": archiving, "recovery_conf": {"restore_command": f'{get} %f "%p"'}})
 
 
-def _rules(theirs: List[str], desired: Desired) -> List[str]:
+def _rules(theirs: list[str], desired: Desired) -> list[str]:
     """Clients of the listeners come from the address of any node. theirs: from the settings; they cannot lock the members out."""
     config = desired.config
     nodes = ["samehost", *map(hba_range, desired.addresses.values())]
 
-    def allow(database: str, role: str, places: Iterable[str]) -> List[str]:
+    def allow(database: str, role: str, places: Iterable[str]) -> list[str]:
         return [f"{'hostssl' if config.tls else 'host'} {database} {role} {who} scram-sha-256" for who in places]
 
     own = f"local all {config.role} peer map=own"
@@ -168,7 +168,7 @@ def _rules(theirs: List[str], desired: Desired) -> List[str]:
     return [own, *replicas, *allow("all", config.role, nodes), *plain, *spelled, *rest]
 
 
-def pgbackrest(config: Config, command: str) -> Tuple[str, ...]:
+def pgbackrest(config: Config, command: str) -> tuple[str, ...]:
     """Return a command line. pgBackRest refuses options that a command has no use for."""
     found = ["pgbackrest", f"--config={config.pgbackrest_config}", f"--stanza={config.stanza}"]
     if command not in ("info", "repo-ls", "repo-get"):
@@ -178,7 +178,7 @@ def pgbackrest(config: Config, command: str) -> Tuple[str, ...]:
     return (*found, command)
 
 
-def pgbackrest_variables(config: Config) -> Dict[str, str]:
+def pgbackrest_variables(config: Config) -> dict[str, str]:
     """Return the variables of pgBackRest. Its usual folders belong to the account postgres, and a container does not see them."""
     return {f"PGBACKREST_{kind}_PATH": str(config.file(HOME)) for kind in ("LOCK", "LOG", "SPOOL")} if config.image else {}
 
@@ -187,7 +187,7 @@ def _restore(actual: Actual, config: Config) -> Document:
     time = actual.stored.raw.get(RESTORE)
     if time is None:
         return {}
-    target: Tuple[str, ...] = ("--type=time", f"--target={time}", "--target-action=promote") if time else ()
+    target: tuple[str, ...] = ("--type=time", f"--target={time}", "--target-action=promote") if time else ()
     source = actual.stored.source
     if source:
         config = replace(config, stanza=source.stanza)
@@ -197,7 +197,7 @@ def _restore(actual: Actual, config: Config) -> Document:
     return {"method": "pgbackrest", "pgbackrest": {"command": command, "keep_existing_recovery_conf": True, "no_params": True}}
 
 
-def _up_to(last: str, config: Config) -> Tuple[str, ...]:
+def _up_to(last: str, config: Config) -> tuple[str, ...]:
     """Without a target, PostgreSQL opens after any WAL file that it cannot read. An exit code above 125 makes it end instead."""
     get = f'{shlex.join(pgbackrest(config, "archive-get"))} %f "%p" && {{ test %f != {last} || touch {REACHED}; }}'
     early = f"FATAL: the restore has ended before WAL file {last}, so commits are missing. Check the repository, and start again"

@@ -6,7 +6,6 @@ import contextlib
 import pwd
 import socket
 from collections.abc import Mapping
-from typing import Dict, Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.accounts import plain_environment, run_as
@@ -36,17 +35,17 @@ def uid(config: Config) -> int:
         return -1
 
 
-def as_owner(config: Config) -> Tuple[str, ...]:
+def as_owner(config: Config) -> tuple[str, ...]:
     """Return what goes in front of a command."""
     return run_as(config.user)
 
 
-def environment(config: Config, more: Mapping[str, str] = {}) -> Dict[str, str]:  # noqa: B006
+def environment(config: Config, more: Mapping[str, str] = {}) -> dict[str, str]:  # noqa: B006
     """Return nothing of ours: an agent's variables would reach every extension, and PG* ones would change what is asked."""
     return {**plain_environment(config.user), **more}
 
 
-def server_environment(config: Config) -> Dict[str, str]:
+def server_environment(config: Config) -> dict[str, str]:
     """Return the server's environment.
 
     And what a postmaster gives its children: the kernel may end a backend that takes all memory, whatever the postmaster's own score is.
@@ -78,7 +77,7 @@ def ask(config: Config, host: Host) -> Answer:
         return Answer(Kind.SILENT, str(error))
 
 
-def lacking(answer: Answer, host: Host) -> Tuple[Tuple[str, str], ...]:
+def lacking(answer: Answer, host: Host) -> tuple[tuple[str, str], ...]:
     """Return the databases that take no connections here, each with the locale that this node lacks."""
     # C and its kin are part of the C library.
     needed = [(database, locale) for database, locale in answer.locales if locale.partition(".")[0] not in ("C", "POSIX")]
@@ -110,13 +109,13 @@ def _probe(config: Config) -> Answer:
             peer.connect(config.socket)
             peer.sendall(HELLO)
             return parse_refusal(peer.recv(LARGEST_MESSAGE))
-    except (FileNotFoundError, ConnectionError):
+    except FileNotFoundError, ConnectionError:
         return Answer(Kind.WAITING, f"nothing listens on {config.socket} yet")
     except OSError as error:
         return Answer(Kind.SILENT, f"{config.socket}: {error.strerror or error}")
 
 
-def password_variable(config: Config, host: Host) -> Dict[str, str]:
+def password_variable(config: Config, host: Host) -> dict[str, str]:
     """Return the password variable for psql, where the file has one; the socket may let it in without."""
     with contextlib.suppress(ConfigError, ObserveError):
         found = read_password(config.password_file, host)

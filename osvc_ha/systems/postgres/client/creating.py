@@ -6,7 +6,6 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import durable
@@ -54,7 +53,7 @@ def initdb(config: Config, step: Step, host: Host) -> None:
 
 
 @contextmanager
-def _password(config: Config, host: Host) -> Iterator[Tuple[str, ...]]:
+def _password(config: Config, host: Host) -> Iterator[tuple[str, ...]]:
     """In a file of its own, for initdb is not root and cannot read ours; in memory, and only for as long."""
     if not config.password_file:
         yield ()

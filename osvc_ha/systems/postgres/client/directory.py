@@ -6,7 +6,6 @@ import os
 import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -59,7 +58,7 @@ def places(host: Host) -> Places:
     return parse_places(host.read(Path("/proc/self/mountinfo"), lossy=True) or "", host.read(Path("/etc/fstab"), lossy=True) or "")
 
 
-def stay(config: Config, files: Mapping[str, str], host: Host) -> Tuple[str, ...]:
+def stay(config: Config, files: Mapping[str, str], host: Host) -> tuple[str, ...]:
     """Return which of the files that its settings name do not move with the volume, as ``setting=file``. By name: the volume may hang."""
     inside = {name: file for name, file in files.items() if not is_below(file, config.directory)}
     return left_behind(inside, places(host), volume(config) or config.directory, config.config_file)

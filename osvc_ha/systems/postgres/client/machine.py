@@ -7,7 +7,6 @@ import os
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import List, Tuple
 from weakref import WeakSet
 
 from osvc_ha.host import Host
@@ -44,7 +43,7 @@ def machine(config: Config, directory: Directory, found: Found, host: Host) -> M
     )
 
 
-def _programs(config: Config, host: Host) -> Tuple[str, str]:
+def _programs(config: Config, host: Host) -> tuple[str, str]:
     """Return their major version, or what is wrong with them."""
     program = f"{config.programs}/postgres"
     way = "install it (Debian: apt-get install postgresql), or name its directory by the keyword programs"
@@ -129,7 +128,7 @@ STAT_SECONDS = 2.0
 HUNG: WeakSet[Host] = WeakSet()
 
 
-def processes(config: Config, host: Host) -> Tuple[Process, ...]:
+def processes(config: Config, host: Host) -> tuple[Process, ...]:
     """Return all of them, with whether they work in the data directory."""
     found = search(lambda process: True, host, NAMES)
     here = _working_in(config.directory, [process.pid for process in found], host)
@@ -159,7 +158,7 @@ def unit_of(pid: int, host: Host) -> str:
     return found.group(1).replace("\\x2d", "-") if found else ""
 
 
-def _working_in(directory: str, pids: List[int], host: Host) -> frozenset[int]:
+def _working_in(directory: str, pids: list[int], host: Host) -> frozenset[int]:
     """By device and inode, so that one in a container counts. A program looks them up, for stat() waits for the disk.
 
     Where that hangs, by the path, which the kernel tells without the disk.

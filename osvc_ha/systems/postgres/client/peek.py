@@ -16,14 +16,14 @@ import sys
 # Importing typing would slow down every check.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Tuple
+    from typing import Any
 
 SHOWN = 4
 # What is no data, or is made anew: its links may lead anywhere. The two .conf are judged as settings.
 NO_DATA = ("pg_stat_tmp", "pg_hba.conf", "pg_ident.conf")
 
 
-def read(path: str) -> Optional[str]:
+def read(path: str) -> str | None:
     """Return the text of a small file, None when there is none."""
     try:
         with open(path, encoding="utf-8", errors="replace") as source:
@@ -32,7 +32,7 @@ def read(path: str) -> Optional[str]:
         return None
 
 
-def space(path: str) -> Dict[str, int]:
+def space(path: str) -> dict[str, int]:
     """Return the bytes of the file system, where it tells."""
     with contextlib.suppress(OSError):
         found = os.statvfs(path)
@@ -40,7 +40,7 @@ def space(path: str) -> Dict[str, int]:
     return {}
 
 
-def links(path: str, names: List[str]) -> List[Tuple[str, str, bool]]:
+def links(path: str, names: list[str]) -> list[tuple[str, str, bool]]:
     """Name, target and whether that exists: of the directory itself, WAL, tablespaces, and whatever else of the data is a link."""
     inside = [name for name in names if name in ("base", "global") or name.startswith("pg_") and name not in NO_DATA]
     with contextlib.suppress(OSError):
@@ -49,7 +49,7 @@ def links(path: str, names: List[str]) -> List[Tuple[str, str, bool]]:
     return [(name, os.path.realpath(place), os.path.exists(place)) for name, place in places if os.path.islink(place)]
 
 
-def peek(path: str) -> Dict[str, Any]:
+def peek(path: str) -> dict[str, Any]:
     """Describe a directory.
 
     ``names``: some of them, null where there is no directory. The rest only of a data directory. OSError when it cannot be read.

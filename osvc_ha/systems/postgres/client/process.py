@@ -6,9 +6,8 @@ import logging
 import os
 import re
 import signal
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import List, Sequence, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import give
@@ -47,7 +46,7 @@ class Recovery:
         self._host = host
         self._idle = Idle(host, min(MOST_SECONDS, config.ready_timeout / LOOKS))
         self._next_warning = host.monotonic() + config.ready_timeout
-        self._children: Tuple[Process, ...] = ()
+        self._children: tuple[Process, ...] = ()
         self._at_disk = False
 
     def stands(self) -> bool:
@@ -64,13 +63,13 @@ class Recovery:
         """Is it time to end the start, before the agent does, while the recovery goes on? The plan then says that it is not waited for."""
         return age_of(self._pid, self._host) >= self._config.longest_wait
 
-    def _work(self) -> Tuple[str, ...]:
+    def _work(self) -> tuple[str, ...]:
         self._children = running(self._config, self._host, self._pid).children
         self._at_disk = any(waits_for_device(pid) for pid in (self._pid, *(child.pid for child in self._children)))
         return work_of(self._children)
 
 
-def work_of(children: Iterable[Process]) -> Tuple[str, ...]:
+def work_of(children: Iterable[Process]) -> tuple[str, ...]:
     """Return what has been done for the recovery; equal to an earlier one when nothing has been since.
 
     One that waits for WAL does nothing.
@@ -165,7 +164,7 @@ class ServerLogs(Logs):
         super().__init__(host, Path(config.log), matters=lambda line: line if GRAVE.search(line) else "", port=config.port)
         self._config = config
 
-    def lines(self) -> List[str]:
+    def lines(self) -> list[str]:
         """Return the lines of the collector, where the log says no more than where that writes."""
         own = super().lines()
         return own if any(map(CAUSE.search, own)) else self._collected() or own
@@ -177,7 +176,7 @@ class ServerLogs(Logs):
         full = f"; the volume is full ({room} MB free): make room, but delete nothing below {self._config.directory}"
         return super().last_words() + (full if found.size and room < 32 else "")
 
-    def _collected(self) -> List[str]:
+    def _collected(self) -> list[str]:
         """Since the last start."""
         names = text_on_disk(f"{self._config.directory}/current_logfiles", self.host).split()
         file = os.path.join(self._config.directory, names[1]) if len(names) > 1 else ""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.postgres.state import GIGABYTE, Actual, Desired, Kind
@@ -39,7 +38,7 @@ def locale_words(locale: str, database: str, node: str) -> str:
     )
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return warnings about a running server."""
     return (*_notes(actual, desired), *_not_in_force(actual, desired)) if actual.postmaster else ()
 

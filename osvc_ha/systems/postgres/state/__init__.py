@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.postgres.config import Config
@@ -59,9 +58,9 @@ class Directory:
     standby: bool = False
     recovery: bool = False
     patroni: bool = False
-    pid_file: Optional[PidFile] = None
+    pid_file: PidFile | None = None
     configured: bool = True
-    links: Tuple[Link, ...] = ()
+    links: tuple[Link, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -103,15 +102,15 @@ class Answer:
     checksum_failures: int = 0
     archiving: str = ""
     age: int = 0
-    wrong_settings: Tuple[str, ...] = ()
-    files: Tuple[Tuple[str, str], ...] = ()
+    wrong_settings: tuple[str, ...] = ()
+    files: tuple[tuple[str, str], ...] = ()
     data_directory: str = ""
-    locales: Tuple[Tuple[str, str], ...] = ()
-    sorted_otherwise: Tuple[str, ...] = ()
+    locales: tuple[tuple[str, str], ...] = ()
+    sorted_otherwise: tuple[str, ...] = ()
     overdue: str = ""
-    listen: Tuple[str, ...] = ()
-    unread: Tuple[str, ...] = ()
-    waiting: Tuple[str, ...] = ()
+    listen: tuple[str, ...] = ()
+    unread: tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -128,13 +127,13 @@ class Actual:
     directory: Directory = Directory()
     machine: Machine = Machine()
     postmaster: int = 0
-    orphans: Tuple[int, ...] = ()
+    orphans: tuple[int, ...] = ()
     answer: Answer = Answer()
     progress: str = ""
     age: float = 0.0
     elsewhere: str = ""
-    left_behind: Tuple[str, ...] = ()
-    no_locale: Tuple[Tuple[str, str], ...] = ()
+    left_behind: tuple[str, ...] = ()
+    no_locale: tuple[tuple[str, str], ...] = ()
     unit: str = ""
     secret: str = ""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Tuple
 
 from osvc_ha.machine.mounts import plain
 
@@ -31,10 +30,10 @@ class Link:
 class Places:
     """The file systems of this node. mounts: (mount point, type), in the kernel's order. boot: mount points of its fstab."""
 
-    mounts: Tuple[Tuple[str, str], ...] = ()
+    mounts: tuple[tuple[str, str], ...] = ()
     boot: frozenset[str] = frozenset()
 
-    def of(self, path: str) -> Tuple[str, str]:
+    def of(self, path: str) -> tuple[str, str]:
         """Mount point and type of the file system that a path is on."""
         found = ("/", "")
         for point, sort in self.mounts:
@@ -69,7 +68,7 @@ def parse_places(mountinfo: str, fstab: str) -> Places:
     return Places(tuple(mounts), frozenset(plain(row[1]) for row in rows if len(row) > 3 and "noauto" not in row[3].split(",")))
 
 
-def left_behind(files: Mapping[str, str], places: Places, home: str, config_file: str) -> Tuple[str, ...]:
+def left_behind(files: Mapping[str, str], places: Places, home: str, config_file: str) -> tuple[str, ...]:
     """Return ``name=path`` of the settings whose files stay on this node.
 
     Files beside a ``config_file`` outside of the volume are meant to stay, and left out. The pid file of Debian's own cluster is not there.
@@ -79,6 +78,6 @@ def left_behind(files: Mapping[str, str], places: Places, home: str, config_file
     return tuple(f"{name}={path}" for name, path in named if places.stays(path, home) and not (meant and path.startswith(f"{meant}/")))
 
 
-def parse_links(reported: Iterable[Tuple[str, str, bool]], places: Places, home: str) -> Tuple[Link, ...]:
+def parse_links(reported: Iterable[tuple[str, str, bool]], places: Places, home: str) -> tuple[Link, ...]:
     """Return the links that client/peek.py reports."""
     return tuple(Link(str(name), str(target), there is True, places.stays(str(target), home)) for name, target, there in reported)

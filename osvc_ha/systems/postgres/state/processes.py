@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import List, Tuple
 
 # Every child gets this title at once, whatever update_process_title is (init_ps_display).
 CHILD = "postgres: "
@@ -22,7 +21,7 @@ class Process:
 
     pid: int
     parent: int = 0
-    command: Tuple[str, ...] = ()
+    command: tuple[str, ...] = ()
     here: bool = False
 
     @property
@@ -44,9 +43,9 @@ class Found:
     """
 
     postmaster: int = 0
-    children: Tuple[Process, ...] = ()
-    orphans: Tuple[int, ...] = ()
-    others: Tuple[int, ...] = ()
+    children: tuple[Process, ...] = ()
+    orphans: tuple[int, ...] = ()
+    others: tuple[int, ...] = ()
 
 
 def sort_out(processes: Iterable[Process], directory: str, noted: int = 0) -> Found:
@@ -82,7 +81,7 @@ def recovering(children: Iterable[Process]) -> str:
     return ""
 
 
-def works(children: Iterable[Process]) -> Tuple[Process, ...]:
+def works(children: Iterable[Process]) -> tuple[Process, ...]:
     """Return the processes that do a recovery: the startup process, and the checkpointer at its end. Empty while it waits for WAL."""
     reported = [(process, process.command[0]) for process in children if process.is_child]
     if any("startup" in title and WAITING in title for _, title in reported):
@@ -137,7 +136,7 @@ def parse_pid_file(text: str) -> PidFile:
     )
 
 
-def _line(lines: List[str], at: int) -> str:
+def _line(lines: list[str], at: int) -> str:
     return lines[at].strip() if at < len(lines) else ""
 
 

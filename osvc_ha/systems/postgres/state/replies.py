@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import replace
-from typing import Any, Dict, Tuple
+from typing import Any
 
 from osvc_ha.machine.mounts import mount_points
 from osvc_ha.planner.errors import ObserveError
@@ -110,12 +110,12 @@ def _flag(value: object) -> bool:
     return value
 
 
-def _count(reported: Dict[str, Any], name: str, default: int = -1) -> int:
+def _count(reported: dict[str, Any], name: str, default: int = -1) -> int:
     value = reported.get(name, default)
     return value if isinstance(value, int) and not isinstance(value, bool) else default
 
 
-def _lines(value: object) -> Tuple[str, ...]:
+def _lines(value: object) -> tuple[str, ...]:
     return tuple(" ".join(str(line).split()) for line in value) if isinstance(value, list) else ()
 
 
@@ -194,6 +194,6 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
         raise ObserveError(f"the answer about the data directory cannot be read: {text[:80]!r} ({error})") from error
 
 
-def parse_mounts(text: str) -> Tuple[str, ...]:
+def parse_mounts(text: str) -> tuple[str, ...]:
     """Convert /proc/self/mountinfo to mount points."""
     return tuple(point for _, point in mount_points(text))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -60,7 +59,7 @@ def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:
     return replace(actual, servers={**actual.servers, here.node: here}, sentinels={**actual.sentinels, watcher.node: watcher})
 
 
-def proxies(config: Config, host: Host) -> Tuple[Proxy, ...]:
+def proxies(config: Config, host: Host) -> tuple[Proxy, ...]:
     """Return the HAProxies of this node that answer."""
     found = []
     for socket in config.haproxy_sockets:

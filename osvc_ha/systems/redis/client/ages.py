@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, NamedTuple, Optional
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -76,7 +76,7 @@ def tell_age(config: Config, step: Step, host: Host) -> None:
 def add_ages(actual: Actual, wanted: Desired, host: Host) -> Actual:
     """Return the group with what its servers have been told."""
     config = wanted.config
-    peers: Dict[Peer, Server] = {
+    peers: dict[Peer, Server] = {
         server_peer(config, wanted.server_at(node), host): server for node, server in actual.servers.items() if server.answers
     }
     questions = {peer: [("PUBSUB", "CHANNELS", f"{_name_channel(config, server)}*")] for peer, server in peers.items()}
@@ -89,7 +89,7 @@ def _name_channel(config: Config, server: Server) -> str:
     return f"osvc_ha:written:{config.group}:{server.history}:{server.offset}:"
 
 
-def _read_age(answer: Answer) -> Optional[float]:
+def _read_age(answer: Answer) -> float | None:
     if isinstance(answer, Silence) or not isinstance(answer[0], list):
         return None
     with suppress(ValueError):

@@ -7,7 +7,6 @@ import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine import durable, untrusted
@@ -100,7 +99,7 @@ def refuse_unfit(file: Path) -> None:
             raise ConfigError(f"{file}: is no RDB file, or is cut off; name another, and unpack it if it is compressed")
 
 
-def restore(config: Config, file: Optional[Path], aside: Path, host: Host) -> None:
+def restore(config: Config, file: Path | None, aside: Path, host: Host) -> None:
     """Move this node's data and its Sentinel's memory aside. The new folder is made first, so that a full disk changes nothing."""
     server = server_directory(config)
     new = Path(config.directory, ".restoring")

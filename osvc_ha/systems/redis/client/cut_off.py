@@ -18,7 +18,6 @@ import logging
 import threading
 import time
 from collections.abc import Collection, Mapping, Sequence
-from typing import Dict, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -121,7 +120,7 @@ class CutOffMasters:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._guards: Dict[Tuple[object, ...], _Guard] = {}
+        self._guards: dict[tuple[object, ...], _Guard] = {}
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Watch this node's masters. Not for a master that may write alone, nor with node_silence = 0."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.bindings import OURS
 from osvc_ha.cluster.rights import REDIS_INSPECTION, fingerprint_rules
@@ -39,7 +38,7 @@ class Directives(Tuner):
         self.by_keywords = {"appendfsync": wanted.config.appendfsync} if wanted.config.appendfsync else {}
         self._restart = f"`osvc-ha restart {wanted.config.path} --yes`"
 
-    def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
+    def read(self, names: Collection[str]) -> tuple[str, Mapping[str, str]]:
         """A name with * would bring others, passwords among them."""
         info, *replies = tell(self._peer, ("INFO", "server"), *(("CONFIG", "GET", name) for name in names))
         found = {name: value for reply in replies for name, value in parse_pairs(reply).items() if name in names}
@@ -60,7 +59,7 @@ class Directives(Tuner):
         return reply.words if isinstance(reply, Refusal) else ""
 
 
-def options(args: Iterable[Tuple[str, str]], conf: str) -> Iterator[str]:
+def options(args: Iterable[tuple[str, str]], conf: str) -> Iterator[str]:
     """Yield those of AT_START, for the command line. Redis writes its modules into redis.conf, and refuses to load one twice."""
     there = [line.split()[:2] for line in conf.replace('"', "").splitlines()]
     for name, value in args:
@@ -119,21 +118,21 @@ def _in_force(info: str, settings: Mapping[str, str]) -> InForce:
     return InForce(fields.get("valkey_version") or fields.get("redis_version", ""), compared)
 
 
-def _users(reply: Reply) -> Dict[str, List[str]]:
+def _users(reply: Reply) -> dict[str, list[str]]:
     """Map each user to its rules, without the flag sanitize-payload, which depends on whether the user was read from a file."""
     lines = (str(line).split() for line in (reply if isinstance(reply, list) else ()))
     return {words[1]: [word for word in words[2:] if word != "sanitize-payload"] for words in lines if len(words) > 1}
 
 
-def _digests(reply: Reply) -> Dict[str, str]:
+def _digests(reply: Reply) -> dict[str, str]:
     return {name: hashlib.sha256(" ".join(sorted(rules)).encode()).hexdigest() for name, rules in _users(reply).items()}
 
 
-def _bound(reply: Reply) -> Dict[str, List[str]]:
+def _bound(reply: Reply) -> dict[str, list[str]]:
     return {name: rules for name, rules in _users(reply).items() if name.startswith(OURS)}
 
 
-def _passwords(reply: Reply) -> Dict[str, Tuple[str, ...]]:
+def _passwords(reply: Reply) -> dict[str, tuple[str, ...]]:
     return {name: tuple(sorted(rule for rule in rules if rule.startswith("#"))) for name, rules in _bound(reply).items()}
 
 

@@ -12,7 +12,6 @@ import shutil
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -34,7 +33,7 @@ def dump_file(folder: Path, host: Host) -> Path:
     return Path(said["dir"]) / said["dbfilename"]
 
 
-def list_data_files(folder: Path, host: Host) -> Dict[str, os.stat_result]:
+def list_data_files(folder: Path, host: Host) -> dict[str, os.stat_result]:
     """Return the files, unless empty, that the server of this folder would load. Those of an unfinished copy or rewrite are left out."""
     said = _settings(folder, host)
     if said["appendonly"] == "yes":

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO, Tuple
+from typing import BinaryIO
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -196,7 +196,7 @@ def sentinel_directory(config: Config) -> Path:
     return Path(config.directory) / "sentinel"
 
 
-def list_logs(config: Config) -> Tuple[Path, ...]:
+def list_logs(config: Config) -> tuple[Path, ...]:
     """Return the logs of redis-server and of the Sentinel."""
     return server_directory(config) / "redis.log", sentinel_directory(config) / "sentinel.log"
 

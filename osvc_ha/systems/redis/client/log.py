@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.logs import Logs, last_since
@@ -61,7 +60,7 @@ class ServerLogs(Logs):
         return any(read_start(self._folder, str(file.relative_to(self._folder)), 6) == b"VALKEY" for file in self._folder.rglob("*.rdb"))
 
 
-def replication_errors(folder: Path) -> Tuple[str, ...]:
+def replication_errors(folder: Path) -> tuple[str, ...]:
     """Return the last errors of redis-server since it started, became the master, or last finished a copy."""
     return last_since(folder / "redis.log", error_in, WORKED.search)
 

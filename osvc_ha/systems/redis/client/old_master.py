@@ -9,7 +9,7 @@ import logging
 import time
 from collections.abc import Collection, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Dict, Set, Tuple
+from typing import TYPE_CHECKING
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -50,8 +50,8 @@ class OldMaster(Attendant):
         self.wanted = wanted
         self._host = host
         # Since the last event: the steps, by name, and the Sentinels that led a failover from here.
-        self._begun: Set[str] = set()
-        self._led: Set[str] = set()
+        self._begun: set[str] = set()
+        self._led: set[str] = set()
         self._here = dict(group.servers)[wanted.local]
         self.questions[self._here] = (("ROLE",), ("PUBSUB", "NUMSUB", channel(wanted.config)))
 
@@ -73,7 +73,7 @@ class OldMaster(Attendant):
             if now >= (awake_until if over else give_up) or self.ended.wait(AWAKE_EVERY if over else LOOK_EVERY):
                 return
 
-    def _act(self, only: Collection[Peer], front: Tuple[Proxy, ...]) -> bool:
+    def _act(self, only: Collection[Peer], front: tuple[Proxy, ...]) -> bool:
         """Check, and do what is next. True when it is over."""
         began = time.monotonic()
         answers = self.ask(only)
@@ -109,7 +109,7 @@ class OldMasters(Attendants[OldMaster]):
     def __init__(self, host: Host) -> None:
         super().__init__(lambda group: OldMaster(group, self._wanted[group.id], host))
         self._host = host
-        self._wanted: Dict[str, Desired] = {}
+        self._wanted: dict[str, Desired] = {}
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Have one thread for each group. HaError when the addresses of one cannot be told; all threads then go on as before."""

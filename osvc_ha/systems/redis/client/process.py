@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
-from typing import List, Tuple, Union
 
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster
@@ -82,7 +81,7 @@ def shorten_ping_period(config: Config, peer: Peer) -> None:
         links().ask({peer: [("SENTINEL", "DEBUG", "ping-period", str(config.ping_period))]}, ASK_SECONDS)
 
 
-def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Host, ready: Callable[[Peer], bool]) -> None:
+def _launch(config: Config, argv: list[str], folder: Path, peer: Peer, host: Host, ready: Callable[[Peer], bool]) -> None:
     # First, because a container that still runs could put a link in the way of what root does in its folder.
     forget_container(config, folder.name, host)
     # Redis quotes the line of its configuration that is wrong, and there are passwords in it.
@@ -223,7 +222,7 @@ def _await_end(peer: Peer, pid: int, logs: Logs, host: Host) -> None:
 READDRESS_SECONDS = 60.0
 
 
-def former_addresses(wanted: Desired, host: Host) -> Iterator[Tuple[str, str]]:
+def former_addresses(wanted: Desired, host: Host) -> Iterator[tuple[str, str]]:
     """Yield ("server" or "sentinel", address) for each configuration that has another address than the node."""
     config = wanted.config
     now = wanted.addresses[wanted.local]
@@ -289,7 +288,7 @@ def _saving(folder: Path, pid: int, host: Host) -> str:
     return f"it saves its data to {folder / file}, and answers or ends when that is done: wait for it"
 
 
-def _way_out(process: Union[Server, Sentinel], keyword: str, obstacle: str, at: str) -> str:
+def _way_out(process: Server | Sentinel, keyword: str, obstacle: str, at: str) -> str:
     words = process.trouble
     if process.health is Health.BUSY:
         # With its address: on the default one, another service's script would end.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -38,11 +37,11 @@ def observe_group(
     names = names_of(config, addresses)
     servers = {node: server_peer(config, joined(at, config.port), host) for node, at in addresses.items()}
     sentinels = {node: sentinel_peer(config, joined(at, config.sentinel_port), host) for node, at in addresses.items()}
-    questions: Dict[Peer, Tuple[Command, ...]] = {peer: _server_questions(config) for peer in servers.values()}
+    questions: dict[Peer, tuple[Command, ...]] = {peer: _server_questions(config) for peer in servers.values()}
     questions.update({peer: _sentinel_questions(config) for peer in sentinels.values()})
     unasked = {peers[node] for peers in (servers, sentinels) for node in silent}
     asked = {peer: commands for peer, commands in questions.items() if peer not in unasked}
-    answers: Dict[Peer, Answer] = dict.fromkeys(unasked, Silence("its node is silent"))
+    answers: dict[Peer, Answer] = dict.fromkeys(unasked, Silence("its node is silent"))
     answers.update(_ask(asked, {peers[node] for peers in (servers, sentinels) for node in dead} - unasked))
     return Actual(
         local=local,
@@ -73,7 +72,7 @@ def _reached(answer: Answer) -> bool:
 
 
 def observe_authority(
-    config: Config, addresses: Mapping[str, str], host: Host, seconds: float = 0.2, only: Optional[Collection[str]] = None
+    config: Config, addresses: Mapping[str, str], host: Host, seconds: float = 0.2, only: Collection[str] | None = None
 ) -> View:
     """Return who says what about who is master: a View for plan.find_grant.
 
@@ -84,7 +83,7 @@ def observe_authority(
     asked = {node: at for node, at in addresses.items() if only is None or node in only}
     servers = {server_peer(config, joined(at, config.port), host): node for node, at in asked.items()}
     sentinels = {sentinel_peer(config, joined(at, config.sentinel_port), host): node for node, at in asked.items()}
-    questions: Dict[Peer, Tuple[Command, ...]] = {peer: (("ROLE",),) for peer in servers}
+    questions: dict[Peer, tuple[Command, ...]] = {peer: (("ROLE",),) for peer in servers}
     # Epoch first, name second: see authority.py.
     votes = (("SENTINEL", "MASTER", config.group), ("SENTINEL", "get-master-addr-by-name", config.group))
     questions.update({peer: votes for peer in sentinels})
@@ -107,17 +106,17 @@ def names_of(config: Config, addresses: Mapping[str, str]) -> Names:
     return Names(known, config.port, config.sentinel_port)
 
 
-def _server_questions(config: Config) -> Tuple[Command, ...]:
+def _server_questions(config: Config) -> tuple[Command, ...]:
     # No DBSIZE: a replica that serves no stale data answers it -MASTERDOWN; INFO always answers.
     return (("INFO",), ("CONFIG", "GET", "*replica*"), ("PUBSUB", "NUMSUB", channel(config)), ("CONFIG", "GET", "master*"))
 
 
-def _sentinel_questions(config: Config) -> Tuple[Command, ...]:
+def _sentinel_questions(config: Config) -> tuple[Command, ...]:
     words = ("MASTER", "get-master-addr-by-name", "REPLICAS", "SENTINELS", "CKQUORUM")
     return (*(("SENTINEL", word, config.group) for word in words), ("INFO",), ("SENTINEL", "MYID"))
 
 
-def _health(answer: Answer) -> Tuple[Health, str]:
+def _health(answer: Answer) -> tuple[Health, str]:
     if isinstance(answer, Silence):
         return (Health.ABSENT if answer.refused else Health.SILENT), answer.words
     first = answer[0]
@@ -171,5 +170,5 @@ def _vote(node: str, answer: Answer, names: Names) -> Vote:
 def _claim(node: str, answer: Answer, names: Names) -> Claim:
     if isinstance(answer, Silence) or not isinstance(answer[0], list):
         return Claim(node)
-    role: List[object] = answer[0]
+    role: list[object] = answer[0]
     return Claim(node, str(role[0]), names.server(str(role[1]), str(role[2])) if role[0] == "slave" else "")

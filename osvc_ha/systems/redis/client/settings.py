@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import Refused
@@ -43,7 +42,7 @@ def set_server(config: Config, step: Step, host: Host) -> None:
     _set(server_peer(config, step.arg("at"), host), pairs, config, host)
 
 
-def _set(peer: Peer, pairs: Tuple[Tuple[str, str], ...], config: Config, host: Host) -> None:
+def _set(peer: Peer, pairs: tuple[tuple[str, str], ...], config: Config, host: Host) -> None:
     give_up = host.monotonic() + config.ready_timeout
     while True:
         try:
@@ -102,7 +101,7 @@ def monitor(config: Config, step: Step, host: Host) -> None:
     tell(peer, begin, *(("SENTINEL", "SET", config.group, *pair) for pair in pairs))
 
 
-def _followed(config: Config, step: Step, host: Host) -> Tuple[str, str]:
+def _followed(config: Config, step: Step, host: Host) -> tuple[str, str]:
     peer = server_peer(config, step.arg("server"), host)
     role = tell(peer, ("ROLE",))[0]
     return (str(role[1]), str(role[2])) if role[0] == "slave" else (peer.host, str(peer.port))
@@ -142,7 +141,7 @@ def _look(config: Config, wanted: Desired, host: Host) -> Actual:
     return observe_group(config, wanted.local, wanted.addresses, host)
 
 
-def _look_at_own(config: Config, wanted: Desired, host: Host, running: Tuple[str, ...]) -> Actual:
+def _look_at_own(config: Config, wanted: Desired, host: Host, running: tuple[str, ...]) -> Actual:
     """Ended when one of these processes of ours has ended, and Refused when it does not let us ask: no wait would change that."""
     actual = _look(config, wanted, host)
     for what, process in (("server", actual.here), ("sentinel", actual.watcher)):
@@ -179,12 +178,12 @@ def _took_part(config: Config, wanted: Desired, actual: Actual, host: Host) -> b
     return role.move in (Move.LEAD, Move.FOLLOW)
 
 
-def _written(rivals: Tuple[str, ...], config: Config, wanted: Desired, host: Host) -> str:
+def _written(rivals: tuple[str, ...], config: Config, wanted: Desired, host: Host) -> str:
     """When the data of each was last written; and time for the others to see the same, before this server ends."""
     if not rivals:
         return ""
     tell_age(config, Step("tell-age", wanted.local, "", at_server(wanted, wanted.local)), host)
-    reported: Dict[str, str] = {}
+    reported: dict[str, str] = {}
 
     def all_told() -> bool:
         for node, server in add_ages(_look(config, wanted, host), wanted, host).servers.items():

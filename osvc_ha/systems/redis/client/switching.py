@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -64,7 +63,7 @@ def drain(config: Config, step: Step, host: Host) -> None:
     master = server_peer(config, step.arg("at"), host)
     heirs: Mapping[str, str] = step.context
     replicas = {node: server_peer(config, at, host) for node, at in heirs.items()}
-    behind: Dict[str, str] = {}
+    behind: dict[str, str] = {}
 
     def level() -> bool:
         roles = _roles((master, *replicas.values()))
@@ -79,10 +78,10 @@ def drain(config: Config, step: Step, host: Host) -> None:
         raise ApplyError(f"{master}: {' and '.join(behind.values())} did not catch up under the pause")
 
 
-def _roles(peers: Tuple[Peer, ...]) -> Dict[Peer, Tuple[str, ...]]:
+def _roles(peers: tuple[Peer, ...]) -> dict[Peer, tuple[str, ...]]:
     """ROLE as (master, offset), (slave, host, port, state, offset), or ("",) for no answer."""
     answers = links().ask({peer: [("ROLE",)] for peer in peers}, ASK_SECONDS_TLS if peers[0].tls else ASK_SECONDS)
-    found: Dict[Peer, Tuple[str, ...]] = {}
+    found: dict[Peer, tuple[str, ...]] = {}
     for peer, answer in answers.items():
         role = answer[0] if not isinstance(answer, Silence) else None
         words = tuple(str(word) for word in role) if isinstance(role, list) else ("",)
@@ -207,7 +206,7 @@ def _harmless(view: View, local: str) -> bool:
 def settle(config: Config, step: Step, host: Host) -> None:
     """Wait until a majority of the Sentinels names the new master, none is failing over, and who stays follows it."""
     wanted: Desired = step.context
-    left: Dict[str, str] = {}
+    left: dict[str, str] = {}
 
     def settled() -> bool:
         left["words"] = _unsettled(config, wanted, host)

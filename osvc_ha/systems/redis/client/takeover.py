@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import List, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -32,7 +31,7 @@ BACK_SECONDS = 0.01
 def level(config: Config, step: Step, host: Host) -> None:
     """Wait until the replicas' links have ended. If Sentinel would not choose the fullest one, prefer that one."""
     wanted: Desired = step.context
-    found: List[Actual] = []
+    found: list[Actual] = []
 
     def drained() -> bool:
         found[:] = [_look(config, wanted, host)]
@@ -55,7 +54,7 @@ def _set_priorities(config: Config, wanted: Desired, priorities: Mapping[str, in
     _tell({_server(config, wanted, node, host): (command,) for node, command in commands.items()})
 
 
-def _await_informed(config: Config, wanted: Desired, host: Host) -> Tuple[str, ...]:
+def _await_informed(config: Config, wanted: Desired, host: Host) -> tuple[str, ...]:
     """Return the Sentinels that may be asked after ``level``; none when the master needs no replacement any more."""
     give_up = host.monotonic() + distance.allow(REREAD_SECONDS, 2, *wanted.addresses.values())
     while takeover.gone(actual := _look(config, wanted, host), wanted):
@@ -89,7 +88,7 @@ def ask(config: Config, step: Step, host: Host) -> None:
     nodes = step.arg("sentinels").split() or _await_informed(config, wanted, host)
     if old in wanted.dead and _is_back(_server(config, wanted, old, host)):
         raise ApplyError(f"{old} answers again, and stays the master")
-    refused: List[str] = []
+    refused: list[str] = []
     for node in nodes:
         # Only what may have changed since the last check: a container engine restarts a server within milliseconds.
         view = observe_authority(config, wanted.addresses, host, only={node, old} - set(wanted.dead))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -28,12 +27,12 @@ def head(config: Config, cluster: Cluster, actual: Actual) -> str:
     return named_master(actual, desired(config, cluster, Verb.FOLLOW))
 
 
-def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
+def place(config: Config, cluster: Cluster, node: str) -> tuple[str, int]:
     """Return its redis-server."""
     return desired(config, cluster, Verb.FOLLOW).addresses[node], config.port
 
 
-def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
+def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> tuple[int, int]:
     """Return how many Sentinels have heard nothing from the servers of ``node``, the master's, for ``node_silence``; and how many there
     are.
 
@@ -61,7 +60,7 @@ def silence_of(node: str, answer: Sequence[Reply], names: Names) -> int:
     return min(number(entry.get("last-ok-ping-reply")) for entry in (master, *others))
 
 
-def _items(reply: Reply) -> Tuple[Reply, ...]:
+def _items(reply: Reply) -> tuple[Reply, ...]:
     return tuple(reply) if isinstance(reply, list) else ()
 
 

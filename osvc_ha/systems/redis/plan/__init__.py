@@ -28,7 +28,6 @@ while a server loads its data.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, refuse_loopback
 from osvc_ha.cluster.our_resources import down_after_of
@@ -99,6 +98,6 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("redis", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what an operator should read. For TAKEOVER: why nobody is asked."""
     return takeover.notes(actual, desired) if desired.verb is Verb.TAKEOVER else usual_notes(actual, desired)

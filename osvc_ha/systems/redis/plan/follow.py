@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Tuple
 
 from osvc_ha.planner.renewal import renewal_steps
 from osvc_ha.planner.types import Follows, Plan, Step
@@ -110,7 +109,7 @@ def _one(actual: Actual, desired: Desired, drifts: bool) -> Iterator[Step]:
         yield from _forget(actual, desired)
 
 
-def _present(actual: Actual, desired: Desired) -> Tuple[Sentinel, ...]:
+def _present(actual: Actual, desired: Desired) -> tuple[Sentinel, ...]:
     return tuple(actual.sentinels[node] for node in desired.members if actual.sentinels[node].health is Health.ANSWERS)
 
 

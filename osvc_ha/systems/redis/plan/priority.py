@@ -15,7 +15,6 @@ Each node sets only its own priority. Where osvc_ha dies in between, the member 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Server
@@ -48,7 +47,7 @@ def plan_priority(actual: Actual, desired: Desired) -> Plan:
     return ()
 
 
-def list_favourites(actual: Actual) -> Tuple[str, ...]:
+def list_favourites(actual: Actual) -> tuple[str, ...]:
     """Return the replicas among which Sentinel would choose now, by offsets that it may have read 10 s ago."""
     replicas = [server for server in actual.servers.values() if server.answers and server.role == "slave" and server.priority != BARRED]
     best = min((server.priority for server in replicas), default=BARRED)
@@ -71,7 +70,7 @@ def describe_bar(actual: Actual, desired: Desired) -> Iterator[str]:
         )
 
 
-def _choose_priority(actual: Actual, desired: Desired) -> Optional[Tuple[int, str]]:
+def _choose_priority(actual: Actual, desired: Desired) -> tuple[int, str] | None:
     """Return the priority of this node's server, with the reason. None: it keeps the one that it has."""
     here = actual.here
     if here.role == "master":
@@ -93,7 +92,7 @@ def _choose_priority(actual: Actual, desired: Desired) -> Optional[Tuple[int, st
     return None
 
 
-def _list_ahead(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def _list_ahead(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the nodes that certainly have writes which this node lacks."""
     here = actual.here
 
@@ -121,7 +120,7 @@ def _is_newest(actual: Actual, desired: Desired) -> bool:
     return needs_ages(actual) and _find_last_written(replicas) == actual.local
 
 
-def _find_last_written(replicas: Sequence[Server]) -> Optional[str]:
+def _find_last_written(replicas: Sequence[Server]) -> str | None:
     """Return the node whose data was written last, by the clock of the first one. None while one of them has not told."""
     times = {}
     for server in replicas:

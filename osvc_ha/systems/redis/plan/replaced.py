@@ -30,7 +30,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from typing import Tuple
 
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.plugins.sentinel.authority import View, find_grant, find_named_master
@@ -48,13 +47,13 @@ class Next:
     over: bool = False
 
 
-def leaders(node: str, view: View) -> Tuple[str, ...]:
+def leaders(node: str, view: View) -> tuple[str, ...]:
     """Return the Sentinels that replace this node, so that nothing but a failure can stop them."""
     return tuple(vote.sentinel for vote in view.votes if vote.elected and vote.master == node)
 
 
 def next_steps(
-    view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), proxies: Tuple[Proxy, ...] = ()
+    view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), proxies: tuple[Proxy, ...] = ()
 ) -> Next:
     """Plan the next steps.
 
@@ -96,7 +95,7 @@ def _successor(node: str, view: View) -> str:
     return others[0] if made else ""
 
 
-def _finish(view: View, desired: Desired, proxies: Tuple[Proxy, ...]) -> Plan:
+def _finish(view: View, desired: Desired, proxies: tuple[Proxy, ...]) -> Plan:
     """Without the wait for the Sentinels at its end: nothing here depends on them."""
     servers = {claim.node: Server(claim.node, Health.ANSWERS if claim.role else Health.SILENT, role=claim.role) for claim in view.claims}
     switch = handover_plan(Actual(desired.local, servers, {}, proxies=proxies), desired)

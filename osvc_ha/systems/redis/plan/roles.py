@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Tuple
 
 from osvc_ha.plugins.sentinel.authority import find_named_master
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
@@ -31,7 +30,7 @@ class Part:
     move: Move
     why: str
     master: str = ""
-    rivals: Tuple[str, ...] = ()
+    rivals: tuple[str, ...] = ()
 
 
 def named_master(actual: Actual, desired: Desired) -> str:
@@ -57,7 +56,7 @@ def disagreement(actual: Actual) -> str:
     return "no majority of the Sentinels agrees on a master: " + ", ".join(said)
 
 
-def masters_words(masters: Tuple[str, ...]) -> str:
+def masters_words(masters: tuple[str, ...]) -> str:
     """Return which servers say that they are master, as the beginning of a sentence."""
     if len(masters) > 1:
         return f"{' and '.join(masters)} are masters"
@@ -207,7 +206,7 @@ def _has_lost_data(master: Server, desired: Desired) -> bool:
     return master.uptime <= desired.config.grace and not master.has_replicated and not is_source
 
 
-def _beside(masters: Tuple[str, ...], actual: Actual, desired: Desired) -> Part:
+def _beside(masters: tuple[str, ...], actual: Actual, desired: Desired) -> Part:
     voted = {sentinel.master for sentinel in actual.sentinels.values() if sentinel.speaks}
     here = actual.here
     if len(masters) > 1 or not voted <= {*masters, here.node}:
@@ -258,7 +257,7 @@ def _keys(server: Server) -> str:
     return "1 key" if server.keys == 1 else f"{server.keys} keys"
 
 
-def _rivals(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def _rivals(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the members with data of which the newest cannot be told: offsets compare only within one replication history."""
     holders = [server for server in actual.servers.values() if server.answers and server.keys > 0]
     if len(holders) < 2 or len({server.history for server in holders}) == 1:

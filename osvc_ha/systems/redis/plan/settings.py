@@ -9,7 +9,6 @@ a replica.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Union
 
 from osvc_ha.cluster.rights import FINGERPRINT
 from osvc_ha.planner.types import Follows, Step
@@ -103,7 +102,7 @@ def sentinel_logins(actual: Actual, desired: Desired) -> Iterator[Step]:
         yield from _new_login(actual, desired, "peer", "the other Sentinels", "sentinel_password_file")
 
 
-def _denied(asked: Mapping[str, Union[Server, Sentinel]]) -> bool:
+def _denied(asked: Mapping[str, Server | Sentinel]) -> bool:
     return any(server.health is Health.DENIED for server in asked.values())
 
 

@@ -8,7 +8,6 @@ failover-timeout (helm/charts#2780, OT-CONTAINER-KIT/redis-operator#1883).
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
 
 from osvc_ha.cluster.our_resources import DOWN_AFTER
 from osvc_ha.cluster.own_images import describe_other_image
@@ -32,7 +31,7 @@ CUT_OFF = ("connection lost", "Connection reset", "Connection with master lost",
 NO_ROOM = ("short write", "No space left on device", "Disk quota exceeded")
 
 
-def behind(actual: Actual) -> Tuple[Server, ...]:
+def behind(actual: Actual) -> tuple[Server, ...]:
     """Return the replicas that have a master in the group, and no link to it."""
     return tuple(
         server for server in actual.servers.values() if server.answers and server.master in actual.masters() and not server.link_up
@@ -122,7 +121,7 @@ def _users(actual: Actual) -> Iterator[str]:
 SAFE_DOWN_AFTER = 1500
 
 
-def missing(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def missing(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what keeps a failover from working now, a sentence each. Empty: the group is ready.
 
     A member whose processes do not answer holds up no other member, as long as a majority of the scope answers.
@@ -144,11 +143,11 @@ def missing(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*found, *(line for node in present if node != master for line in _loose_ends(actual.servers[node], master)))
 
 
-def _present(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def _present(actual: Actual, desired: Desired) -> tuple[str, ...]:
     return tuple(node for node in desired.members if actual.servers[node].answers and actual.sentinels[node].speaks)
 
 
-def unready(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def unready(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what keeps a failover from working for this member, a sentence each; a part of ``missing``.
 
     A member that serves stays up while another one joins, leaves or is repaired, as long as its Sentinel sees a majority of the Sentinels
@@ -192,7 +191,7 @@ def _because(words: str) -> str:
     return f" ({words})" if words else ""
 
 
-def _blind_spots(sentinel: Sentinel, master: str, present: Tuple[str, ...]) -> Iterator[str]:
+def _blind_spots(sentinel: Sentinel, master: str, present: tuple[str, ...]) -> Iterator[str]:
     who = f"the Sentinel on {sentinel.node}"
     if sentinel.master != master:
         yield f"{who} reports {sentinel.master} as the master, not {master}"
@@ -218,7 +217,7 @@ def _loose_ends(server: Server, master: str) -> Iterator[str]:
         yield f"{server.node} is not in sync with {master}"
 
 
-def tilted(actual: Actual) -> Tuple[str, ...]:
+def tilted(actual: Actual) -> tuple[str, ...]:
     """Return the Sentinels that take part in no failover for now, a sentence each."""
     return tuple(
         f"the Sentinel on {node} is in TILT mode, because its clock jumped or it was paused for 2 s; it takes part in no failover for 30 s"
@@ -227,7 +226,7 @@ def tilted(actual: Actual) -> Tuple[str, ...]:
     )
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Warnings although there is nothing to do: Sentinels that disagree, and settings that are risky."""
     lines = [] if named_master(actual, desired) else [disagreement(actual)]
     if desired.config.down_after < SAFE_DOWN_AFTER:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.redis.state import Desired
 
-Args = Tuple[Tuple[str, str], ...]
+Args = tuple[tuple[str, str], ...]
 # Values of replica-priority (priority.py): never promoted, preferred to all others during a switch, and that of every member in sync.
 BARRED = 0
 URGENT = 1

@@ -24,7 +24,6 @@ FAILOVER on the servers (valkey#2779), and crashed Sentinels of 9.1.0 (valkey#40
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.round_trips import far_ones
@@ -95,7 +94,7 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
     return handover_plan(actual, desired, to)
 
 
-def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def takers(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the replicas that Sentinel could promote now, lowest priority first."""
     fit = [actual.servers[node] for node in desired.staying if not _unfit(actual, node)]
     return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, server.node)))
@@ -171,13 +170,13 @@ def _prefer(node: str, sentinel: str, desired: Desired) -> Iterator[Step]:
     yield group_step("wait-preferred", node, why, desired, (("priority", str(URGENT)), ("sentinel", sentinel)))
 
 
-def _restore(preferred: Optional[str], desired: Desired) -> Iterator[Step]:
+def _restore(preferred: str | None, desired: Desired) -> Iterator[Step]:
     if preferred:
         args = (*at_server(desired, preferred), ("replica-priority", str(USUAL)))
         yield Step("set-server", preferred, f"{preferred} gets its usual priority back", args, always=True)
 
 
-def _switch(heir: str, preferred: Optional[str], heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
+def _switch(heir: str, preferred: str | None, heirs: tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
     """Yield the steps up to the promotion. heir: who becomes the master, in words."""
     node = actual.local
     sentinel = _asked(actual, desired)
@@ -204,7 +203,7 @@ def _fence(heir: str, actual: Actual, desired: Desired) -> Step:
     return Step("fence", node, why, (*at_server(desired, node), ("min-replicas-to-write", fence)))
 
 
-def _hold(heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
+def _hold(heirs: tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
     """Pause and drain: what COORDINATED does inside the server."""
     node = actual.local
     budget = DRAIN_MARGIN * desired.config.drain_timeout
@@ -236,7 +235,7 @@ def release(node: str, desired: Desired) -> Step:
     return group_step("release", node, why, desired, (("min-replicas-to-write", str(desired.min_replicas)),), always=True)
 
 
-def _with_heirs(do: str, on: str, why: str, heirs: Tuple[str, ...], desired: Desired) -> Step:
+def _with_heirs(do: str, on: str, why: str, heirs: tuple[str, ...], desired: Desired) -> Step:
     """Return a step that asks the replicas that may take over. Its context is the address of each one's redis-server."""
     peers = " ".join(f"{node}={desired.addresses[node]}" for node in heirs)
     args = (*at_server(desired, desired.local), ("peers", peers))

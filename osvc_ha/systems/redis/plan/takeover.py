@@ -24,8 +24,6 @@ cannot simply copy from a fuller one: without a master itself, that one answers 
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
@@ -94,12 +92,12 @@ def hindrance(actual: Actual, desired: Desired) -> str:
     return "" if able else f"{left}{' and '.join(tilted(actual)) or 'none of them can begin a failover'}"
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the same for the log."""
     return tuple(filter(None, (hindrance(actual, desired),)))
 
 
-def heirs(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def heirs(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the replicas that had the dead master until its end, in Sentinel's order.
 
     Sentinel may choose any of them, also one that is to stop.
@@ -122,7 +120,7 @@ def chosen(actual: Actual, desired: Desired) -> str:
     return next(iter(_list_best(actual, desired)), "")
 
 
-def _list_best(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def _list_best(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the replicas that have all data, are not about to stop, and are near."""
     equal = [node for node in _fullest(actual, heirs(actual, desired)) if node in desired.members]
     # Only the dead master's own node knows how far the others are from it.
@@ -130,12 +128,12 @@ def _list_best(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return tuple(node for node in equal if node not in far)
 
 
-def _fullest(actual: Actual, nodes: Tuple[str, ...]) -> Tuple[str, ...]:
+def _fullest(actual: Actual, nodes: tuple[str, ...]) -> tuple[str, ...]:
     most = max((actual.servers[node].offset for node in nodes), default=0)
     return tuple(node for node in nodes if actual.servers[node].offset == most)
 
 
-def sentinels(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def sentinels(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return those that can begin the failover now, in the order in which every follower asks.
 
     The Sentinel of the chosen replica comes first, and the dead master's own comes last.
@@ -170,7 +168,7 @@ def is_reading(actual: Actual, desired: Desired) -> bool:
     return gone(actual, desired) not in desired.dead and any(actual.servers[node].link_up for node in heirs(actual, desired))
 
 
-def informed(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def informed(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return those of ``sentinels`` that will choose by the chosen replica's present priority."""
     heir = chosen(actual, desired)
 

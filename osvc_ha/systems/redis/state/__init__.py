@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import InForce, Tuning
@@ -46,8 +45,8 @@ class Disk:
     dump: str = ""
     obstacle: str = ""
     exposed_secret: str = ""
-    logged: Tuple[str, ...] = ()
-    former: Tuple[Tuple[str, str], ...] = ()
+    logged: tuple[str, ...] = ()
+    former: tuple[tuple[str, str], ...] = ()
     torn: str = ""
     history: str = ""
     image: str = ""
@@ -58,7 +57,7 @@ class Proxy:
     """The runtime socket of one local HAProxy, and this group's backends in it."""
 
     socket: str
-    backends: Tuple[str, ...] = ()
+    backends: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,8 +72,8 @@ class ReadBack:
     settings: Mapping[str, InForce] = field(default_factory=dict)
     users: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     tls: Mapping[str, str] = field(default_factory=dict)
-    no_login: Tuple[str, ...] = ()
-    bound: Mapping[str, Mapping[str, Tuple[str, ...]]] = field(default_factory=dict, repr=False)
+    no_login: tuple[str, ...] = ()
+    bound: Mapping[str, Mapping[str, tuple[str, ...]]] = field(default_factory=dict, repr=False)
 
 
 __all__ = ["NEVER", "Actual", "Desired", "Disk", "Health", "Proxy", "ReadBack", "Seen", "Sentinel", "Server", "servers"]
@@ -150,7 +149,7 @@ class Server:
     copying: bool = False
     quiet_for: int = 0
     clock: float = 0.0
-    written: Optional[float] = None
+    written: float | None = None
     refuses_writes: bool = False
     """It cannot append to its file, or has reached maxmemory and may evict nothing."""
 
@@ -203,8 +202,8 @@ class Sentinel:
     deposing: bool = False
     settled_for: int = 0
     unusable: str = ""
-    replicas: Tuple[Seen, ...] = ()
-    sentinels: Tuple[Seen, ...] = ()
+    replicas: tuple[Seen, ...] = ()
+    sentinels: tuple[Seen, ...] = ()
     pid: int = 0
     file: str = ""
     holder: str = ""
@@ -234,9 +233,9 @@ class Actual:
     servers: Mapping[str, Server]
     sentinels: Mapping[str, Sentinel]
     disk: Disk = Disk()
-    proxies: Tuple[Proxy, ...] = ()
+    proxies: tuple[Proxy, ...] = ()
     tuning: Tuning = field(default_factory=Tuning)
-    renewals: Tuple[Renewal, ...] = ()
+    renewals: tuple[Renewal, ...] = ()
     read_back: ReadBack = field(default_factory=ReadBack)
     round_trips: Mapping[str, int] = field(default_factory=dict)
 
@@ -250,11 +249,11 @@ class Actual:
         """The Sentinel of this node."""
         return self.sentinels[self.local]
 
-    def masters(self) -> Tuple[str, ...]:
+    def masters(self) -> tuple[str, ...]:
         """Return the nodes whose server is a master, sorted."""
         return tuple(sorted(node for node, server in self.servers.items() if server.answers and server.role == "master"))
 
-    def strangers(self, config: Config) -> Dict[str, str]:
+    def strangers(self, config: Config) -> dict[str, str]:
         """Return the processes on this node that use this service's ports with a configuration outside its directory: "server", "sentinel"
         -> file.
 
@@ -289,22 +288,22 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    scope: Tuple[str, ...]
-    members: Tuple[str, ...]
-    staying: Tuple[str, ...]
+    scope: tuple[str, ...]
+    members: tuple[str, ...]
+    staying: tuple[str, ...]
     addresses: Mapping[str, str]
     first: bool
     majority: bool
     related: bool = True
     history: str = ""
     unmounted: str = ""
-    leaving: Tuple[str, ...] = ()
-    dead: Tuple[str, ...] = ()
-    silent: Tuple[str, ...] = ()
+    leaving: tuple[str, ...] = ()
+    dead: tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
     check_cert: str = ""
-    at_start: Tuple[Tuple[str, str], ...] = ()
-    launches: Tuple[str, ...] = ()
-    proxy_waits: Optional[int] = None
+    at_start: tuple[tuple[str, str], ...] = ()
+    launches: tuple[str, ...] = ()
+    proxy_waits: int | None = None
 
     @property
     def min_replicas(self) -> int:
@@ -327,6 +326,6 @@ class Desired:
         return joined(self.addresses[node], self.config.sentinel_port)
 
 
-def servers(actual: Actual) -> Tuple[int, ...]:
+def servers(actual: Actual) -> tuple[int, ...]:
     """Return the processes of this node, without those of another service. 0 for one that does not run."""
     return tuple(process.pid for process in (actual.here, actual.watcher) if not process.holder)

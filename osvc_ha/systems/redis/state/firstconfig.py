@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator
-from typing import Tuple
 
 from osvc_ha.planner.values import is_address
 from osvc_ha.systems.redis.config import Config
 
-Lines = Tuple[str, ...]
+Lines = tuple[str, ...]
 
 # A port (tcpmux) of the server's own address that refuses connections at once. Not the server's own port: over TLS, Redis would wait for
 # its own answer there, 5 s each time (syncWithMaster reads with repl_syncio_timeout).
@@ -19,7 +18,7 @@ EVERY_ADDRESS = "bind * -::*"
 DEFAULT_USER = re.compile(r"^user default ", re.MULTILINE)
 
 
-def render_server(config: Config, host: str, directory: str, password: str, settings: Iterable[Tuple[str, str]], given: str = "") -> str:
+def render_server(config: Config, host: str, directory: str, password: str, settings: Iterable[tuple[str, str]], given: str = "") -> str:
     """Return redis.conf. It starts as a replica without a master (rule 2 of the plans). AOF is on, so that writes survive a crash.
 
     given: the file of the keyword `settings`. It comes first, so the keywords win. A default user that it has stays as it is.

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from .firstconfig import quoted
 
@@ -51,7 +51,7 @@ def list_files(texts: Iterable[str]) -> Iterator[str]:
     return (next(filter(None, match.groups())) for text in texts for match in FILE.finditer(text))
 
 
-def list_logins(words: Sequence[str], files: Sequence[str]) -> Iterator[Tuple[str, str]]:
+def list_logins(words: Sequence[str], files: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield each (user, password) that a container's command, variables and files have. Only the import logs in with them."""
     yield "", ""
     for text in ("\n".join(words), *files):
@@ -76,13 +76,13 @@ def list_obstacles(old: Told, login: str) -> Iterator[str]:
     yield from (f"its file {name} has an unusual name; rename it" for name in list_parts(old) if not NAME.match(name))
 
 
-def list_parts(old: Told) -> List[str]:
+def list_parts(old: Told) -> list[str]:
     """Return the entries of its directory that the server would load. A file of the other kind may be from an earlier configuration."""
     settings = old.settings
     return [settings.get("appenddirname", settings["appendfilename"]) if settings["appendonly"] == "yes" else settings["dbfilename"]]
 
 
-def write_modules(old: Told) -> List[str]:
+def write_modules(old: Told) -> list[str]:
     """Return the directives that load its modules."""
     return [
         " ".join(("loadmodule", *map(_quote, (module.path, *module.args))))
@@ -91,7 +91,7 @@ def write_modules(old: Told) -> List[str]:
     ]
 
 
-def write_directives(old: Told, bare: Told) -> List[str]:
+def write_directives(old: Told, bare: Told) -> list[str]:
     """Return what a server of the image needs to be like the old one. bare: one that has only ``write_modules``."""
     differing = {name: value for name, value in sorted(old.settings.items()) if value != bare.settings.get(name)}
     lines = [line for name, value in differing.items() if NAME.match(name) and not REPLACED.fullmatch(name) for line in _write(name, value)]
@@ -99,7 +99,7 @@ def write_directives(old: Told, bare: Told) -> List[str]:
     return [*write_modules(old), *lines, *disabled, *(user for user in old.users if user.isprintable())]
 
 
-def _write(name: str, value: str) -> List[str]:
+def _write(name: str, value: str) -> list[str]:
     words = value.split() if LISTS.fullmatch(name) and value else [value]
     # Before Redis 7, a line has one class of clients.
     size = 4 if name == "client-output-buffer-limit" else len(words)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Optional
 
 from osvc_ha.planner.values import joined
 from osvc_ha.plugins.sentinel.protocol import Reply, normalize_host
@@ -156,7 +155,7 @@ def _flags(fields: Mapping[str, str]) -> frozenset[str]:
     return frozenset(filter(None, fields.get("flags", "").split(",")))
 
 
-def number(text: Optional[str], default: int = 0) -> int:
+def number(text: str | None, default: int = 0) -> int:
     """Return a decimal number, or the default for anything else."""
     try:
         return int(text) if text is not None else default

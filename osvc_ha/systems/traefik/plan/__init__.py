@@ -21,7 +21,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Optional, Tuple
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.types import Cluster
@@ -114,7 +113,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     return (Step("load", "traefik", frozen, theirs=True),) if frozen and desired.there else ()
 
 
-def candidate(actual: Actual, desired: Desired) -> Optional[str]:
+def candidate(actual: Actual, desired: Desired) -> str | None:
     """Return the text that the file should have now; None while nobody knows Traefik's version."""
     version = version_for(actual, desired)
     if version is None:
@@ -125,7 +124,7 @@ def candidate(actual: Actual, desired: Desired) -> Optional[str]:
     return render(desired.local, settings, desired.addresses, found.routes, version, desired.service, found.refusals, found.known)
 
 
-def version_for(actual: Actual, desired: Desired) -> Optional[Version]:
+def version_for(actual: Actual, desired: Desired) -> Version | None:
     """Return the version as the keyword says, as Traefik does, or as it did when the file was written."""
     return desired.version or actual.version or contents_of(actual.text).version
 
@@ -135,7 +134,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
     refuse_unresolved("traefik", plan)
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return mistakes in labels, and what Traefik says about the file."""
     strange = _strange(actual, desired)
     if strange:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.systems.traefik.state import UP, Actual, Desired, Known, Refusal, Route, Version, View, contents_of, mentioned_in
@@ -18,10 +18,10 @@ class Content(NamedTuple):
     known: what the file remembers of Traefik's API. notes: the routes that are dropped, closed, or kept in spite of a mistake.
     """
 
-    routes: Tuple[Route, ...]
-    refusals: Tuple[Refusal, ...]
+    routes: tuple[Route, ...]
+    refusals: tuple[Refusal, ...]
     known: Known
-    notes: Tuple[str, ...]
+    notes: tuple[str, ...]
 
 
 def content(actual: Actual, desired: Desired, version: Version) -> Content:
@@ -37,7 +37,7 @@ def content(actual: Actual, desired: Desired, version: Version) -> Content:
     decided = decide(routes, desired, known, sources, version)
     ours = tuple(of_routes(decided.routes, decided.passable))
     strange, distrusted = of_strange_nodes(decided.passable, desired)
-    unforeseen: List[str] = []
+    unforeseen: list[str] = []
     if view is not None:
         others, unforeseen = of_other_routers(view, ours, decided.routes, desired)
         known = known._replace(refusals=tuple(others))
@@ -53,9 +53,9 @@ def _kept(actual: Actual, desired: Desired) -> Iterator[Route]:
             yield replace(route, nodes=desired.wrong[route.path], here=desired.here.get(route.path, ""))
 
 
-def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
+def _without_doubles(routes: Iterable[Route]) -> tuple[list[Route], list[str]]:
     """Return one service for each rule: the first by path. Traefik would choose one of two by chance, and anew at each reload."""
-    first: Dict[Tuple[str, Tuple[str, ...]], str] = {}
+    first: dict[tuple[str, tuple[str, ...]], str] = {}
     found = []
     problems = []
     for route in sorted(routes, key=lambda route: (route.path, route.name)):
@@ -67,10 +67,10 @@ def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
     return found, problems
 
 
-def _judged(routes: Sequence[Route], desired: Desired, view: Optional[View], known: Known) -> Tuple[List[Route], Tuple[str, ...]]:
+def _judged(routes: Sequence[Route], desired: Desired, view: View | None, known: Known) -> tuple[list[Route], tuple[str, ...]]:
     """Return the routes with the guards among the middlewares that their own labels do not define, and the names of the other ones."""
     table = {**desired.middlewares, **view.middlewares} if view else desired.middlewares
-    guards: Dict[str, str] = {}
+    guards: dict[str, str] = {}
     for name in {name for route in routes for name in route.foreign}:
         verdict = verdict_of((name,), table, desired.neutral if view else (*desired.neutral, *known.neutral))
         guards[name] = verdict.guard or (f"the allow list {shown(name)} reads the client's address" if verdict.allow else "")

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Dict, FrozenSet, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.planner.errors import ConfigError, Unfit
@@ -55,12 +55,12 @@ class Decided(NamedTuple):
     routes: with their ways. passable: the routes whose connections another node may pass to this one, with their entry point.
     """
 
-    routes: Tuple[Route, ...]
-    passable: Tuple[Tuple[Route, EntryPoint], ...]
-    notes: Tuple[str, ...]
+    routes: tuple[Route, ...]
+    passable: tuple[tuple[Route, EntryPoint], ...]
+    notes: tuple[str, ...]
 
 
-def decide(routes: Sequence[Route], desired: Desired, known: Known, sources: Tuple[str, ...], version: Version) -> Decided:
+def decide(routes: Sequence[Route], desired: Desired, known: Known, sources: tuple[str, ...], version: Version) -> Decided:
     """Decide how each route is passed on. sources: the addresses from which this node connects to the others."""
     ways = _Ways(routes, desired, known, sources, version)
     for route in routes:
@@ -69,11 +69,11 @@ def decide(routes: Sequence[Route], desired: Desired, known: Known, sources: Tup
     return Decided(tuple(ways.chosen.get(_key(route), route) for route in routes), tuple(ways.passable), tuple(dict.fromkeys(ways.notes)))
 
 
-def _key(route: Route) -> Tuple[str, str]:
+def _key(route: Route) -> tuple[str, str]:
     return route.path, route.name
 
 
-def common_names(route: Route) -> FrozenSet[str]:
+def common_names(route: Route) -> frozenset[str]:
     """Return the names under which every node knows it; none when its rule matches any name."""
     names = names_of(route.rule)
     return frozenset({route.host}) if route.host and names else names
@@ -82,7 +82,7 @@ def common_names(route: Route) -> FrozenSet[str]:
 class _Ways:
     """Collects the routes whose way is not the usual one."""
 
-    def __init__(self, routes: Sequence[Route], desired: Desired, known: Known, sources: Tuple[str, ...], version: Version) -> None:
+    def __init__(self, routes: Sequence[Route], desired: Desired, known: Known, sources: tuple[str, ...], version: Version) -> None:
         self._routes = routes
         self._desired = desired
         self._sources = sources
@@ -90,11 +90,11 @@ class _Ways:
         self._points = {entry_point.name: entry_point for entry_point in known.entry_points}
         settings = desired.settings
         self._hop = self._points.get(settings.entry_point, EntryPoint(settings.entry_point, settings.port, settings.tls))
-        self._by_name: Dict[str, List[Route]] = {}
-        self._groups: Dict[Tuple[str, str], Tuple[List[Route], str]] = {}
-        self.chosen: Dict[Tuple[str, str], Route] = {}
-        self.passable: List[Tuple[Route, EntryPoint]] = []
-        self.notes: List[str] = []
+        self._by_name: dict[str, list[Route]] = {}
+        self._groups: dict[tuple[str, str], tuple[list[Route], str]] = {}
+        self.chosen: dict[tuple[str, str], Route] = {}
+        self.passable: list[tuple[Route, EntryPoint]] = []
+        self.notes: list[str] = []
 
     def choose(self, route: Route) -> None:
         """Find the way of a route, and of those that share a connection with it."""
@@ -158,7 +158,7 @@ class _Ways:
         if why:
             self.notes.append(f"{route.path}: the router {route.name} is not offered through other nodes: {why}")
 
-    def _point(self, route: Route) -> Optional[EntryPoint]:
+    def _point(self, route: Route) -> EntryPoint | None:
         """Return where the other node has this router."""
         if not route.entry_points or self._hop.name in route.entry_points:
             return self._hop
@@ -168,12 +168,12 @@ class _Ways:
         ]
         return min(found, key=lambda entry_point: entry_point.redirects, default=None)
 
-    def _shut_out(self, route: Route) -> List[str]:
+    def _shut_out(self, route: Route) -> list[str]:
         """Return the nodes' addresses that an allow list refuses."""
         nodes = self._desired.numbers if route.allow else ()
         return [address for address in nodes if not all(is_within(address, tuple(source.split(","))) for source in route.allow)]
 
-    def _group(self, route: Route, point: EntryPoint) -> Tuple[List[Route], str]:
+    def _group(self, route: Route, point: EntryPoint) -> tuple[list[Route], str]:
         """Return the routes that share server names with this one, and why their connections cannot be passed on; "" when they can."""
         if not (point.tls or route.tls is not None) or (point is self._hop and not self._desired.settings.tls):
             return [route], "only a connection with TLS can be passed on with that address; turn TLS on"
@@ -185,7 +185,7 @@ class _Ways:
             )
         return self._groups[_key(route)]
 
-    def _sharing(self, route: Route, point: EntryPoint) -> List[Route]:
+    def _sharing(self, route: Route, point: EntryPoint) -> list[Route]:
         if not self._by_name:
             for candidate in self._routes:
                 for name in mentioned_in(candidate.rule):
@@ -202,7 +202,7 @@ class _Ways:
                     group.append(candidate)
         return group
 
-    def _named(self, names: FrozenSet[str], point: EntryPoint) -> Iterator[Route]:
+    def _named(self, names: frozenset[str], point: EntryPoint) -> Iterator[Route]:
         """Yield the routes for which this node would end TLS under one of these names."""
         for name in sorted(names):
             for route in self._by_name[name]:
@@ -237,7 +237,7 @@ class _Ways:
 EVERY_REQUEST = "PathPrefix(`/`)"
 
 
-def of_routes(routes: Sequence[Route], passable: Sequence[Tuple[Route, EntryPoint]]) -> Iterator[Refusal]:
+def of_routes(routes: Sequence[Route], passable: Sequence[tuple[Route, EntryPoint]]) -> Iterator[Refusal]:
     """The entry node has the same rule, and tries it with the client's own address."""
     alone = {(route.path, route.name) for route, _ in passable}
     for route in routes:
@@ -248,7 +248,7 @@ def of_routes(routes: Sequence[Route], passable: Sequence[Tuple[Route, EntryPoin
             yield Refusal(route.rule, route.ceiling or route.priority, route.entry_points, route.tls is not None, proof)
 
 
-def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desired) -> Tuple[List[Refusal], List[str]]:
+def of_strange_nodes(passable: Sequence[tuple[Route, EntryPoint]], desired: Desired) -> tuple[list[Refusal], list[str]]:
     """Return the refusals for nodes that Traefik does not trust.
 
     Traefik skips the PROXY header of a node that it does not trust, such as a new one, and takes that node for the client.
@@ -267,10 +267,10 @@ def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desi
     return refusals, notes
 
 
-def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route], desired: Desired) -> Tuple[List[Refusal], List[str]]:
+def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route], desired: Desired) -> tuple[list[Refusal], list[str]]:
     """Return the refusals for the routers in force that no refusal covers yet: of files, of other containers, or with older labels than the
     config's."""
-    covered: Dict[Tuple[str, str], Refusal] = {(refusal.rule, refusal.proof): refusal for refusal in ours}
+    covered: dict[tuple[str, str], Refusal] = {(refusal.rule, refusal.proof): refusal for refusal in ours}
     foreseen = {(name, refusal.proof) for refusal in ours for name in mentioned_in(refusal.rule)}
     offered = frozenset(name for route in routes if not route.url and not route.passed for name in mentioned_in(route.rule))
     refusals = []
@@ -290,7 +290,7 @@ def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route
     return refusals, notes
 
 
-def verdict_of(names: Sequence[str], table: Table, neutral: Tuple[str, ...]) -> Verdict:
+def verdict_of(names: Sequence[str], table: Table, neutral: tuple[str, ...]) -> Verdict:
     """Return what cannot be judged is a guard."""
     try:
         verdict = judge(names, table, neutral)
@@ -306,7 +306,7 @@ def _covers(refusal: Refusal, router: Router) -> bool:
     return everywhere and refusal.priority >= router.priority and not router.version_2
 
 
-def _is_asked(names: FrozenSet[str], offered: FrozenSet[str], search: str) -> bool:
+def _is_asked(names: frozenset[str], offered: frozenset[str], search: str) -> bool:
     """Would another node send requests for one of these names?"""
     return bool(names & offered) or any(search and name.partition(".")[2] == search for name in names)
 

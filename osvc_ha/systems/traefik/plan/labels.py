@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
-from typing import Dict, List, NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import LONGEST_ARGS, RESOURCE_PREFIX, arguments
@@ -48,7 +48,7 @@ class Labels(NamedTuple):
     middlewares: Named = {}
     other: bool = False
     protocol: str = "http"
-    not_http: Tuple[str, ...] = ()
+    not_http: tuple[str, ...] = ()
 
     @property
     def exposed(self) -> bool:
@@ -63,7 +63,7 @@ def enabled(text: str) -> bool:
     return truth(_SHORT.get(text.strip().lower(), text))
 
 
-def labels_of(owner: Object, node: str) -> Iterator[Tuple[str, Labels]]:
+def labels_of(owner: Object, node: str) -> Iterator[tuple[str, Labels]]:
     """Yield (resource, labels) of each container with labels of Traefik, as the agent starts it on that node, and ("env", labels) of a
     service that is no container, for HTTP and for TCP.
 
@@ -120,7 +120,7 @@ def _read(args: str) -> Labels:
     return sort_labels(dict(label_args(_words(args))))
 
 
-def _words(args: str) -> List[str]:
+def _words(args: str) -> list[str]:
     if "\\" not in args and "'" not in args and not args.count('"') % 2:
         found = [word.replace('"', "") for word in _WORD.findall(args)]
         if len(found) != 1:
@@ -130,7 +130,7 @@ def _words(args: str) -> List[str]:
 
 def sort_labels(labels: Mapping[str, str], protocol: str = "http") -> Labels:
     """Convert ``traefik.http.routers.shop.rule`` -> routers["shop"]["rule"]."""
-    found: Dict[str, Dict[str, Dict[str, str]]] = {ROUTERS: {}, SERVICES: {}, MIDDLEWARES: {}}
+    found: dict[str, dict[str, dict[str, str]]] = {ROUTERS: {}, SERVICES: {}, MIDDLEWARES: {}}
     enable = ""
     other = False
     for key, value in labels.items():

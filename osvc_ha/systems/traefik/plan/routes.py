@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.types import Object
@@ -48,7 +48,7 @@ class Entrance(NamedTuple):
     """A listener of this node's HAProxy. address: host:port. allow: its networks. proxy: does it want a PROXY header from Traefik?"""
 
     address: str
-    allow: Tuple[str, ...]
+    allow: tuple[str, ...]
     proxy: bool
 
 
@@ -62,16 +62,16 @@ class Found(NamedTuple):
     routes: without their nodes. wrong: has a mistake hidden a route that somebody wants? middlewares: of its containers.
     """
 
-    routes: Tuple[Route, ...] = ()
-    problems: Tuple[str, ...] = ()
+    routes: tuple[Route, ...] = ()
+    problems: tuple[str, ...] = ()
     wrong: bool = False
     middlewares: Table = {}
 
 
 def routes_of(owner: Object, local: str, config: Config, find_entrance: FindEntrance) -> Found:
     """Return what the labels of one service ask for on this node."""
-    routes: Dict[str, Route] = {}
-    problems: List[str] = []
+    routes: dict[str, Route] = {}
+    problems: list[str] = []
     wrong = False
     try:
         here = list(labels_of(owner, local))
@@ -115,7 +115,7 @@ def _local_only(labels: Labels) -> Iterator[str]:
         yield f"{shown(router)} is not offered through other nodes; give the service a port at HAProxy (osvc.l4.port), which every node has"
 
 
-def _routers(labels: Labels) -> Tuple[str, ...]:
+def _routers(labels: Labels) -> tuple[str, ...]:
     """Traefik makes a router of its own for a container that has labels and none."""
     return (tuple(sorted(labels.routers)) or (DEFAULT,)) if labels.exposed else ()
 
@@ -129,7 +129,7 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
     host = ""
     priority = 0
     domain = config.domain
-    renamed: Tuple[str, ...] = ()
+    renamed: tuple[str, ...] = ()
     if rule:
         _said(router, "rule", rule, refuse_references)
         _said(router, "rule", rule, refuse_broken)
@@ -184,7 +184,7 @@ def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route
     return replace(route, name=f"{route.name}:tcp", steps=steps, url=entrance.address, allow=allow, tcp=True, proxy=entrance.proxy)
 
 
-def _steps(middlewares: Named, names: Tuple[str, ...]) -> Iterator[str]:
+def _steps(middlewares: Named, names: tuple[str, ...]) -> Iterator[str]:
     """Yield the middlewares that Traefik has in its files. It does not read [env]: a login that is defined there would protect nothing."""
     for name in names:
         own, _, provider = name.partition("@")
@@ -202,7 +202,7 @@ def _said(router: str, option: str, value: str, read: Any) -> Any:
         raise ConfigError(f"{router}.{option}={shown(value)} {error}") from error
 
 
-def _names_elsewhere(router: str, rule: str, elsewhere: str) -> Tuple[str, Tuple[str, ...]]:
+def _names_elsewhere(router: str, rule: str, elsewhere: str) -> tuple[str, tuple[str, ...]]:
     """Return ``Route.host`` and ``Route.renamed``: another node knows no name of this one."""
     names = hosts_in(rule)
     others = hosts_in(elsewhere)
@@ -220,7 +220,7 @@ def _names_elsewhere(router: str, rule: str, elsewhere: str) -> Tuple[str, Tuple
     return "", tuple(f"{name}={max(shared, key=partial(_measure_likeness, name))}" for name in own)
 
 
-def _measure_likeness(own: str, common: str) -> Tuple[int, int]:
+def _measure_likeness(own: str, common: str) -> tuple[int, int]:
     """Of the common names, tv.n1.example.com stands for the one that has most of its words, and then the fewest others."""
     ours, theirs = (set(re.split("[.-]", name)) for name in (own, common))
     return len(ours & theirs), -len(theirs - ours)
@@ -232,20 +232,20 @@ def _priority(text: str) -> int:
     return int(text)
 
 
-def _names(text: str) -> Tuple[str, ...]:
+def _names(text: str) -> tuple[str, ...]:
     names = tuple(name.strip() for name in text.split(",") if name.strip())
     if not all(name.isprintable() and len(name) <= LONGEST_NAME for name in names):
         raise Unfit("is no list of names, separated by commas")
     return names
 
 
-def _tls(router: str, options: Options) -> Optional[Mapping[str, Any]]:
+def _tls(router: str, options: Options) -> Mapping[str, Any] | None:
     """Return the router's own settings for TLS, None when it has none."""
     about = {key: value for key, value in options.items() if key == "tls" or key.startswith("tls.")}
     if not about or not _said(router, "tls", about.pop("tls", "true"), enabled):
         return None
-    found: Dict[str, Any] = {}
-    domains: Dict[str, Dict[str, Any]] = {}
+    found: dict[str, Any] = {}
+    domains: dict[str, dict[str, Any]] = {}
     for key, value in sorted(about.items()):
         (text,) = _said(router, key, value, _names)[:1] or ("",)
         domain = DOMAIN.match(key)
@@ -268,7 +268,7 @@ def _table(labels: Labels) -> Table:
     return {qualified(name): options for name, options in labels.middlewares.items()}
 
 
-def _verdict(router: str, options: Options, service: Options, table: Table, neutral: Tuple[str, ...]) -> Verdict:
+def _verdict(router: str, options: Options, service: Options, table: Table, neutral: tuple[str, ...]) -> Verdict:
     """Return what the rule and the middlewares of a router do with the client's address."""
     written = ",".join(filter(None, (options.get("middlewares"), service.get("middlewares"))))
     names = _said(router, "middlewares", written, _names)

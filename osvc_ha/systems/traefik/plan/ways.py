@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import ip_address, ip_network
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.alphabets import shown
@@ -27,10 +27,10 @@ class Ways(NamedTuple):
     own: this node's address. here: service -> how it is on this node. middlewares: those in the labels of all services.
     """
 
-    routes: Tuple[Route, ...]
+    routes: tuple[Route, ...]
     addresses: Mapping[str, str]
-    wrong: Mapping[str, Tuple[str, ...]]
-    problems: Tuple[str, ...]
+    wrong: Mapping[str, tuple[str, ...]]
+    problems: tuple[str, ...]
     own: str
     here: Mapping[str, str]
     middlewares: Table
@@ -41,13 +41,13 @@ def ways(config: Config, cluster: Cluster) -> Ways:
     addresses, problems = addresses_of(cluster)
     entrances = _Entrances(config, cluster)
     labelled = {path: routes_of(owner, cluster.local, config, entrances.entrance) for path, owner in sorted(cluster.objects.items())}
-    definers: Dict[str, List[str]] = {}
+    definers: dict[str, list[str]] = {}
     for path, found in labelled.items():
         for name in found.middlewares:
             definers.setdefault(name, []).append(path)
-    routes: List[Route] = []
-    wrong: Dict[str, Tuple[str, ...]] = {}
-    here: Dict[str, str] = {}
+    routes: list[Route] = []
+    wrong: dict[str, tuple[str, ...]] = {}
+    here: dict[str, str] = {}
     for path, found in labelled.items():
         problems.extend((*found.problems, *_defined_elsewhere(path, found.routes, cluster, definers)))
         if found.routes or found.wrong:
@@ -71,10 +71,10 @@ def ways(config: Config, cluster: Cluster) -> Ways:
     return Ways(tuple(routes), addresses, wrong, tuple(problems), own, here, middlewares)
 
 
-def addresses_of(cluster: Cluster) -> Tuple[Dict[str, str], List[str]]:
+def addresses_of(cluster: Cluster) -> tuple[dict[str, str], list[str]]:
     """Return the nodes with their addresses, and what to do about those without."""
-    known: Dict[str, str] = {}
-    problems: List[str] = []
+    known: dict[str, str] = {}
+    problems: list[str] = []
     for name in sorted(cluster.nodes):
         try:
             known[name] = address_of(cluster.nodes[name], cluster.resolved)
@@ -83,7 +83,7 @@ def addresses_of(cluster: Cluster) -> Tuple[Dict[str, str], List[str]]:
     return known, problems
 
 
-def _elsewhere(placed: Mapping[str, Placement], local: str) -> Tuple[str, ...]:
+def _elsewhere(placed: Mapping[str, Placement], local: str) -> tuple[str, ...]:
     """Return the other nodes that run a service.
 
     One that is about to stop it counts as long as there is no other: the service still answers.
@@ -98,7 +98,7 @@ def _here(owner: Object, placed: Mapping[str, Placement], local: str) -> str:
     return STARTING if local in owner.instances and owner.instances[local].starting else ""
 
 
-def _defined_elsewhere(path: str, routes: Sequence[Route], cluster: Cluster, definers: Mapping[str, List[str]]) -> Iterator[str]:
+def _defined_elsewhere(path: str, routes: Sequence[Route], cluster: Cluster, definers: Mapping[str, list[str]]) -> Iterator[str]:
     """Traefik knows a middleware of another container only while that one runs on its node."""
     for route in routes:
         for name in route.foreign:
@@ -118,7 +118,7 @@ class _Entrances:
     def __init__(self, config: Config, cluster: Cluster) -> None:
         self._config = config
         self._cluster = cluster
-        self._ports: Optional[Dict[str, Dict[int, Listener]]] = None
+        self._ports: dict[str, dict[int, Listener]] | None = None
 
     def entrance(self, path: str, port: int) -> Entrance:
         """Return where this node's HAProxy leads to the service. ConfigError with the way out when it has no such port."""

@@ -9,7 +9,7 @@ import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import lru_cache
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
-from typing import List, NamedTuple, Tuple, Union
+from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.planner.errors import ConfigError, Unfit
@@ -39,10 +39,10 @@ class Verdict(NamedTuple):
     guard: why only the serving node can decide, "" when there is no such reason. unknown: the names that the table lacks.
     """
 
-    allow: Tuple[str, ...] = ()
+    allow: tuple[str, ...] = ()
     inexact: bool = False
     guard: str = ""
-    unknown: Tuple[str, ...] = ()
+    unknown: tuple[str, ...] = ()
 
 
 def qualified(name: str, provider: str = DOCKER) -> str:
@@ -55,8 +55,8 @@ def judge(names: Iterable[str], table: Table, neutral: Collection[str] = ()) -> 
 
     neutral: the names that the operator vouches for. ConfigError for too many middlewares, or a network that is none.
     """
-    allow: List[str] = []
-    unknown: List[str] = []
+    allow: list[str] = []
+    unknown: list[str] = []
     guard = ""
     inexact = False
     behind = False
@@ -78,13 +78,13 @@ def proof_of(allow: Iterable[str]) -> str:
     return lists and hashlib.sha256(lists.encode()).hexdigest()[:8]
 
 
-def is_within(address: str, networks: Tuple[str, ...]) -> bool:
+def is_within(address: str, networks: tuple[str, ...]) -> bool:
     """Is it in one of these networks? A name is in none."""
     return is_address(address) and any(ip_address(address) in network for network in _parsed(networks))
 
 
 @lru_cache(maxsize=64)
-def _parsed(networks: Tuple[str, ...]) -> List[Union[IPv4Network, IPv6Network]]:
+def _parsed(networks: tuple[str, ...]) -> list[IPv4Network | IPv6Network]:
     found = []
     for network in networks:
         try:
@@ -96,7 +96,7 @@ def _parsed(networks: Tuple[str, ...]) -> List[Union[IPv4Network, IPv6Network]]:
 
 def _unchained(names: Iterable[str], table: Table, neutral: Collection[str]) -> Iterator[str]:
     """Yield each middleware in the order in which it acts, and a chain before its members."""
-    waiting: List[Tuple[str, Tuple[str, ...]]] = [(name, ()) for name in reversed(tuple(names))]
+    waiting: list[tuple[str, tuple[str, ...]]] = [(name, ()) for name in reversed(tuple(names))]
     count = len(waiting)
     while waiting:
         if count > MOST:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from .middlewares import Table
 
-Version = Tuple[int, ...]
+Version = tuple[int, ...]
 # What OpenSVC says about the instance on this node.
 UP = "up"
 STARTING = "starting"
@@ -21,7 +21,7 @@ class EntryPoint(NamedTuple):
     port: int
     tls: bool
     redirects: bool = False
-    proxy: Tuple[str, ...] = ()
+    proxy: tuple[str, ...] = ()
 
 
 class Router(NamedTuple):
@@ -30,19 +30,19 @@ class Router(NamedTuple):
     name: str
     rule: str
     priority: int
-    entry_points: Tuple[str, ...] = ()
+    entry_points: tuple[str, ...] = ()
     tls: bool = False
     version_2: bool = False
-    middlewares: Tuple[str, ...] = ()
+    middlewares: tuple[str, ...] = ()
     by_address: bool = False
 
 
 class View(NamedTuple):
     """What Traefik's API shows beside the file. refused: router -> why Traefik does not build it."""
 
-    entry_points: Tuple[EntryPoint, ...] = ()
+    entry_points: tuple[EntryPoint, ...] = ()
     middlewares: Table = {}
-    routers: Tuple[Router, ...] = ()
+    routers: tuple[Router, ...] = ()
     refused: Mapping[str, str] = {}
 
 
@@ -54,19 +54,19 @@ class Refusal(NamedTuple):
 
     rule: str
     priority: int
-    entry_points: Tuple[str, ...] = ()
+    entry_points: tuple[str, ...] = ()
     tls: bool = False
     proof: str = ""
-    clients: Tuple[str, ...] = ()
+    clients: tuple[str, ...] = ()
     version_2: bool = False
 
 
 class Known(NamedTuple):
     """What the file remembers of the last View. neutral: middlewares that ignore the client's address. refusals: for its routers."""
 
-    entry_points: Tuple[EntryPoint, ...] = ()
-    neutral: Tuple[str, ...] = ()
-    refusals: Tuple[Refusal, ...] = ()
+    entry_points: tuple[EntryPoint, ...] = ()
+    neutral: tuple[str, ...] = ()
+    refusals: tuple[Refusal, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -93,16 +93,16 @@ class Route:
     name: str
     rule: str
     priority: int
-    entry_points: Tuple[str, ...] = ()
-    tls: Optional[Mapping[str, Any]] = None
+    entry_points: tuple[str, ...] = ()
+    tls: Mapping[str, Any] | None = None
     host: str = ""
-    allow: Tuple[str, ...] = ()
+    allow: tuple[str, ...] = ()
     sticky: bool = False
     grpc: bool = False
     sni: str = ""
-    nodes: Tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
     url: str = ""
-    steps: Tuple[str, ...] = ()
+    steps: tuple[str, ...] = ()
     absent: bool = False
     tcp: bool = False
     proxy: bool = False
@@ -110,12 +110,12 @@ class Route:
     ceiling: int = 0
     guard: str = ""
     inexact: bool = False
-    foreign: Tuple[str, ...] = ()
+    foreign: tuple[str, ...] = ()
     here: str = ""
-    passed: Tuple[str, ...] = ()
-    via: Optional[EntryPoint] = None
-    unheard: Tuple[str, ...] = ()
-    renamed: Tuple[str, ...] = ()
+    passed: tuple[str, ...] = ()
+    via: EntryPoint | None = None
+    unheard: tuple[str, ...] = ()
+    renamed: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -134,8 +134,8 @@ class Settings:
     ca: str = ""
     search: str = ""
     round_trip: int = 0
-    relay_for: Tuple[str, ...] = ()
-    relay_to: Tuple[str, ...] = ()
+    relay_for: tuple[str, ...] = ()
+    relay_to: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -150,18 +150,18 @@ class Actual:
     relayed: the nodes that answer through another one. left_over: the file is from before this node's boot.
     """
 
-    text: Optional[str] = None
+    text: str | None = None
     settled: bool = True
     answers: bool = False
-    version: Optional[Version] = None
+    version: Version | None = None
     loaded: str = ""
     refused: Mapping[str, str] = field(default_factory=dict)
-    silent: Tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
     in_directory: bool = True
-    view: Optional[View] = None
+    view: View | None = None
     sources: Mapping[str, str] = field(default_factory=dict)
     round_trip: int = 0
-    relayed: Tuple[str, ...] = ()
+    relayed: tuple[str, ...] = ()
     left_over: bool = False
 
 
@@ -177,23 +177,23 @@ class Desired:
     middlewares: those in the labels of all services. neutral: the names of the keyword. purges: a left-over file goes too.
     """
 
-    there: Optional[bool]
+    there: bool | None
     local: str
     target: str
     settings: Settings
-    routes: Tuple[Route, ...] = ()
+    routes: tuple[Route, ...] = ()
     addresses: Mapping[str, str] = field(default_factory=dict)
-    wrong: Mapping[str, Tuple[str, ...]] = field(default_factory=dict)
-    problems: Tuple[str, ...] = ()
-    alive: Tuple[str, ...] = ()
-    version: Optional[Version] = None
+    wrong: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    problems: tuple[str, ...] = ()
+    alive: tuple[str, ...] = ()
+    version: Version | None = None
     api: str = ""
     idle: bool = False
     service: str = ""
     services: frozenset[str] = frozenset()
     own: str = ""
-    numbers: Tuple[str, ...] = ()
+    numbers: tuple[str, ...] = ()
     here: Mapping[str, str] = field(default_factory=dict)
     middlewares: Table = field(default_factory=dict)
-    neutral: Tuple[str, ...] = ()
+    neutral: tuple[str, ...] = ()
     purges: bool = False

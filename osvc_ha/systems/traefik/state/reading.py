@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, NamedTuple
 
 from osvc_ha.planner.values import is_whole
 
@@ -30,19 +30,19 @@ class Contents(NamedTuple):
     version: None when the file does not say it. service: whose resource wrote it, "" when it was made by hand.
     """
 
-    version: Optional[Version] = None
+    version: Version | None = None
     service: str = ""
-    routes: Tuple[Route, ...] = ()
+    routes: tuple[Route, ...] = ()
     known: Known = Known()
 
 
-def is_ours(text: Optional[str]) -> bool:
+def is_ours(text: str | None) -> bool:
     """Did osvc_ha write it? An empty file is nobody's: a disk that was full leaves one."""
     return not text or not text.strip() or text.startswith(MARK)
 
 
 @lru_cache(maxsize=2)
-def contents_of(text: Optional[str]) -> Contents:
+def contents_of(text: str | None) -> Contents:
     """The routes are without their nodes. A line that somebody has changed is left out."""
     if not text or not text.startswith(MARK):
         return Contents()
@@ -54,7 +54,7 @@ def contents_of(text: Optional[str]) -> Contents:
     return Contents(tuple(map(int, found.group(1).split("."))), "" if found.group(2) == BY_HAND else found.group(2), whole, _known(text))
 
 
-def routers_in(text: str) -> Dict[str, str]:
+def routers_in(text: str) -> dict[str, str]:
     """Map each router to its entry, for those that lead to a service. Their names are a path and a router, with _ between."""
     return {
         name: entry
@@ -63,10 +63,10 @@ def routers_in(text: str) -> Dict[str, str]:
     }
 
 
-def _route(line: str) -> Optional[Route]:
+def _route(line: str) -> Route | None:
     try:
         found = Route(**{name: _frozen(value) for name, value in json.loads(line).items()})
-    except (ValueError, TypeError, AttributeError, RecursionError):
+    except ValueError, TypeError, AttributeError, RecursionError:
         return None
     whole = isinstance(found.priority, int) and all(isinstance(text, str) for text in (found.path, found.name, found.rule))
     return found if whole else None
@@ -80,7 +80,7 @@ def _known(text: str) -> Known:
             tuple(neutral),
             tuple(Refusal(*map(_frozen, refusal)) for refusal in refusals),
         )
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return Known()
 
 
@@ -97,7 +97,7 @@ VALUES = (*ALLOW_LISTS, "chain.middlewares")
 EVERYBODY = ("0.0.0.0/0", "::/0")
 
 
-def view_of(entry_points: Any, everything: Any) -> Optional[View]:
+def view_of(entry_points: Any, everything: Any) -> View | None:
     """Read Traefik's state from the answers at /api/entrypoints and /api/rawdata; None when one is missing or has another shape."""
     try:
         points = tuple(_entry_point(entry_point) for entry_point in entry_points if not entry_point["address"].endswith("/udp"))
@@ -110,11 +110,11 @@ def view_of(entry_points: Any, everything: Any) -> Optional[View]:
         }
         enabled = {name: router for name, router in routers.items() if name not in refused}
         return View(points, table, tuple(_routers(enabled, everything.get("services", {}), everywhere)), refused)
-    except (AttributeError, LookupError, TypeError, ValueError):
+    except AttributeError, LookupError, TypeError, ValueError:
         return None
 
 
-def _theirs(entries: Mapping[str, Any]) -> Dict[str, Any]:
+def _theirs(entries: Mapping[str, Any]) -> dict[str, Any]:
     return {name: entry for name, entry in sorted(entries.items()) if not _is_ours(name) and not name.endswith("@internal")}
 
 
@@ -131,7 +131,7 @@ def _entry_point(reported: Mapping[str, Any]) -> EntryPoint:
     return EntryPoint(reported["name"], int(port) if is_whole(port) else 0, "tls" in http, "redirections" in http, trusted)
 
 
-def _options(reported: Mapping[str, Any], above: str = "") -> Iterator[Tuple[str, str]]:
+def _options(reported: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, str]]:
     """As labels spell them."""
     for key, value in reported.items():
         option = f"{above}{key.lower()}"
@@ -141,9 +141,9 @@ def _options(reported: Mapping[str, Any], above: str = "") -> Iterator[Tuple[str
             yield option, ",".join(value) if option in VALUES else ""
 
 
-def _routers(routers: Mapping[str, Any], services: Mapping[str, Any], everywhere: Mapping[str, List[str]]) -> Iterator[Router]:
+def _routers(routers: Mapping[str, Any], services: Mapping[str, Any], everywhere: Mapping[str, list[str]]) -> Iterator[Router]:
     """everywhere: entry point -> its own middlewares, which the client meets at whichever node it enters."""
-    children: Dict[str, List[str]] = {}
+    children: dict[str, list[str]] = {}
     for name, router in routers.items():
         for parent in router.get("parentRefs", ()):
             children.setdefault(qualified(parent, name.rpartition("@")[2]), []).append(name)

@@ -8,7 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 from osvc_ha.planner import round_trips
 from osvc_ha.planner.values import joined
@@ -27,7 +27,7 @@ PLACED = ("nodes", "absent", "leaving", "here", "passed", "via", "unheard")
 CHECK_EVERY = "500ms"
 
 Entry = Mapping[str, Any]
-Entries = Dict[str, Entry]
+Entries = dict[str, Entry]
 
 
 def section(protocol: str, parts: Mapping[str, Entries], remarks: Mapping[str, str]) -> Iterator[str]:
@@ -45,15 +45,15 @@ def name_of(route: Route) -> str:
     return f"osvc-{route.path.replace('/svc/', '_').replace('/', ':')}_{route.name}"
 
 
-def options_of(route: Route) -> Dict[str, Any]:
+def options_of(route: Route) -> dict[str, Any]:
     """Return what the router takes over from the labels."""
-    found: Dict[str, Any] = {"priority": route.priority}
+    found: dict[str, Any] = {"priority": route.priority}
     found.update({"entryPoints": list(route.entry_points)} if route.entry_points else {})
     found.update({"tls": route.tls} if route.tls is not None else {})
     return found
 
 
-def allow_list(addresses: str) -> Tuple[str, Entry]:
+def allow_list(addresses: str) -> tuple[str, Entry]:
     """Return the name and the entry of a middleware that lets in only these networks."""
     return f"osvc-allow-{short(addresses)}", {"ipAllowList": {"sourceRange": addresses.split(",")}}
 
@@ -82,7 +82,7 @@ def as_json(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False).replace("{{", "{\\u007b")
 
 
-def time_outs(round_trip: int) -> Tuple[str, str]:
+def time_outs(round_trip: int) -> tuple[str, str]:
     """Return how long a connection to another node may take, and a check.
 
     Far apart both cover a lost request, which TCP repeats after 1 s.
@@ -111,17 +111,17 @@ def name_for(node: str, settings: Settings) -> str:
     return f"{first}-{short(node)}.{domain}"
 
 
-def helpers(node: str, addresses: Mapping[str, str]) -> List[str]:
+def helpers(node: str, addresses: Mapping[str, str]) -> list[str]:
     """Return the nodes through which this one tries to reach that one."""
     return sorted(set(addresses) - {node})[:MOST_HELPERS]
 
 
-def targets(running: Sequence[str], unheard: Sequence[str], addresses: Mapping[str, str]) -> List[str]:
+def targets(running: Sequence[str], unheard: Sequence[str], addresses: Mapping[str, str]) -> list[str]:
     """Return the nodes to which a route needs a detour. None when all others run the service: any that could help would serve."""
     return [node for node in (*running, *unheard) if node in addresses] if set(addresses) - set(running) else []
 
 
-def render_relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[str, Entries]]:
+def render_relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[tuple[str, Entries]]:
     """Yield this node's part for the others: (title, entries) of the file's part for TCP.
 
     Only nodes may use it, because the owner takes the connection for one of this node's own.
@@ -146,7 +146,7 @@ PASS = "osvc-pass"
 
 def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[str, str], version: Version) -> Iterator[str]:
     """Yield nothing when no route needs it."""
-    parts: Dict[str, Entries] = {"routers": {}, "middlewares": {}, "services": {}, "serversTransports": {}}
+    parts: dict[str, Entries] = {"routers": {}, "middlewares": {}, "services": {}, "serversTransports": {}}
     for route in routes:
         if route.tcp:
             _add_listener(parts, route)
@@ -170,7 +170,7 @@ def _add_pass(parts: Mapping[str, Entries], route: Route, settings: Settings, ad
     checks = version >= CHECKS_TCP
     (dial, answer) = time_outs(settings.round_trip)
     # With a transport of its own, Traefik ignores the load balancer's proxyProtocol and sends no header.
-    balancer: Dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": answer}}
+    balancer: dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": answer}}
     parts["serversTransports"].update({PASS: {"dialTimeout": dial, **PROXY_HEADER}} if checks else {})
     nodes = {f"{PASS}-{node}:{port}": [{"address": joined(addresses[node], port)}] for node in route.nodes}
     parts["services"].update(
@@ -219,7 +219,7 @@ def render(
     version: Version,
     service: str = "",
     refusals: Sequence[Refusal] = (),
-    known: Optional[Known] = None,
+    known: Known | None = None,
 ) -> str:
     """Return the whole file for this node. service: whose resource writes it, "" by hand."""
     file = _File(local, settings, addresses, version)
@@ -256,7 +256,7 @@ class _File:
         self._settings = settings
         self._addresses = addresses
         self._version = version
-        self._remarks: Dict[str, str] = {}
+        self._remarks: dict[str, str] = {}
         self._marked = _mark_like(".", version < MATCHERS_OF_3)
         # Where nothing turns 418 into 503, the node that does not have the service does it.
         self._refusal = NOT_HERE if version >= REWRITES_STATUS else NOBODY
@@ -319,7 +319,7 @@ class _File:
         old = refusal.version_2 or self._version < MATCHERS_OF_3
         whom = any_of("ClientIP", refusal.clients) or _mark_like(".", old)
         unless = f" && !{_mark_like(f' {refusal.proof}$', old)}" if refusal.proof else ""
-        entry: Dict[str, Any] = {"rule": f"({by_pattern(refusal.rule, old)}) && ({whom}){unless}", "priority": refusal.priority + 1 or 1}
+        entry: dict[str, Any] = {"rule": f"({by_pattern(refusal.rule, old)}) && ({whom}){unless}", "priority": refusal.priority + 1 or 1}
         entry.update({"entryPoints": list(refusal.entry_points)} if refusal.entry_points else {})
         entry.update({"tls": {}} if refusal.tls else {})
         entry.update({"ruleSyntax": "v2"} if old and self._version >= MATCHERS_OF_3 else {})
@@ -353,14 +353,14 @@ class _File:
     def _alive(self, entry_point: str, tls: bool) -> Entry:
         """Return what the other nodes ask for twice a second."""
         rule = f"Host(`{self._settings.hop}`)"
-        entry: Dict[str, Any] = {"rule": rule, "priority": HIGHEST, "entryPoints": [entry_point], "service": NOT_HERE}
+        entry: dict[str, Any] = {"rule": rule, "priority": HIGHEST, "entryPoints": [entry_point], "service": NOT_HERE}
         if tls:
             entry["tls"] = {}
         if self._version < MATCHERS_OF_3:
             entry["middlewares"] = [ALIVE]
         return entry
 
-    def _common(self) -> Iterator[Tuple[str, Entry]]:
+    def _common(self) -> Iterator[tuple[str, Entry]]:
         yield "osvc-hop", {"headers": {"customRequestHeaders": {HEADER: self._local}}}
         if self._version >= RETRIES_STATUS:
             yield "osvc-again", {"retry": {"attempts": 3, "status": [str(TEAPOT)], "retryNonIdempotentMethod": True}}
@@ -372,7 +372,7 @@ class _File:
             # Version 2 takes no 418 for health, but a redirection, if it does not follow it. It never redirects to the same URL.
             yield ALIVE, {"redirectRegex": {"regex": ".*", "replacement": f"https://{self._settings.hop}/alive"}}
 
-    def _tries(self, route: Route) -> Tuple[str, ...]:
+    def _tries(self, route: Route) -> tuple[str, ...]:
         # To send a request twice Traefik first reads its whole body, and a stream of gRPC waits for answers before it ends.
         again = "osvc-again" if self._version >= RETRIES_STATUS and not route.grpc else "osvc-redial"
         return ("osvc-status", again) if self._version >= REWRITES_STATUS else (again,)
@@ -389,7 +389,7 @@ class _File:
         self.services[name] = {"loadBalancer": {"servers": [{"url": route.url}]}}
         return name
 
-    def _way(self, wanted: Iterable[str], sticky: bool = False, grpc: bool = False, sni: str = "", via: Optional[EntryPoint] = None) -> str:
+    def _way(self, wanted: Iterable[str], sticky: bool = False, grpc: bool = False, sni: str = "", via: EntryPoint | None = None) -> str:
         """Return the service for these nodes. A node is checked, not each service: a thousand checks would make Traefik late for all."""
         nodes = [node for node in wanted if node in self._addresses]
         kind = "-grpc" if grpc else ""
@@ -407,7 +407,7 @@ class _File:
             return names[0] if names else NOBODY
         way = f"osvc-at-{'+'.join(nodes)}{kind}{'-sticky' if sticky else ''}"
         if way not in self.services:
-            weighted: Dict[str, Any] = {"services": [{"name": name} for name in names], **({} if sni else {"healthCheck": {}})}
+            weighted: dict[str, Any] = {"services": [{"name": name} for name in names], **({} if sni else {"healthCheck": {}})}
             if sticky:
                 weighted["sticky"] = {"cookie": {"name": "osvc_node", "httpOnly": True, "secure": tls}}
             self.services[way] = {"weighted": weighted}
@@ -449,13 +449,13 @@ class _File:
             single_use = {"maxIdleConnsPerHost": -1} if sni and not checked and not grpc else {}
             protocol: Entry = {"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}
             self.transports[transport] = self._transport({**protocol, **single_use}, sni)
-        check: Dict[str, Any] = {"path": "/", "hostname": checked, "interval": CHECK_EVERY, "timeout": answer}
+        check: dict[str, Any] = {"path": "/", "hostname": checked, "interval": CHECK_EVERY, "timeout": answer}
         check.update({"status": TEAPOT} if self._version >= MATCHERS_OF_3 else {"followRedirects": False})
         servers = [{"url": f"{scheme}://{joined(self._addresses[node], port)}"} for node in nodes]
         return {"loadBalancer": {"servers": servers, "serversTransport": transport, **({"healthCheck": check} if checked else {})}}
 
     def _transport(self, more: Entry, sni: str = "") -> Entry:
-        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": time_outs(self._settings.round_trip)[0]}, **more}
+        entry: dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": time_outs(self._settings.round_trip)[0]}, **more}
         entry["serverName"] = sni or self._settings.hop
         if self._settings.ca:
             entry["rootCAs"] = [self._settings.ca]
@@ -470,7 +470,7 @@ def _mark_like(pattern: str, of_version_2: bool) -> str:
     return f"{'HeadersRegexp' if of_version_2 else 'HeaderRegexp'}(`{HEADER}`, `{pattern}`)"
 
 
-def _contested(routes: Sequence[Route]) -> Set[Tuple[str, str]]:
+def _contested(routes: Sequence[Route]) -> set[tuple[str, str]]:
     """Path and name of the routes that share a host with another one, or of all when one is for any host."""
     hosts = {(route.path, route.name): set(hosts_in(route.rule)) for route in routes}
     if len(routes) > 1 and not all(hosts.values()):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import FrozenSet, List, Tuple
 
 from osvc_ha.cluster.alphabets import NODE, is_of, shown
 from osvc_ha.planner.errors import Unfit
@@ -23,7 +22,7 @@ _TEXT = r"`[^`]*`|\"(?:[^\"\\]|\\.)*\""
 _CALLS = re.compile(rf"{_TEXT}|(?<!\w)(\w+)\s*\(((?:{_TEXT}|[\s,])*)\)")
 _STRUCTURE = re.compile(rf"{_TEXT}|&&|\|\||[()]")
 _ADDRESS_HEADER = re.compile(r"\s*.(x-forwarded-for|x-real-ip)\W")
-_ANY_HOST: FrozenSet[str] = frozenset()
+_ANY_HOST: frozenset[str] = frozenset()
 # A rule with more levels of parentheses counts as one for any host.
 DEEPEST = 8
 
@@ -48,17 +47,17 @@ def refuse_broken(rule: str) -> None:
         raise Unfit("has a parenthesis without its other half")
 
 
-def hosts_in(rule: str) -> Tuple[str, ...]:
+def hosts_in(rule: str) -> tuple[str, ...]:
     """Return the names in ``Host(`a`)``, or ``Host(`a`, `b`)`` of Traefik 2, in lower case."""
     return tuple(name.lower() for names in _HOST.findall(rule) for name in _NAME.findall(names))
 
 
-def mentioned_in(rule: str) -> FrozenSet[str]:
+def mentioned_in(rule: str) -> frozenset[str]:
     """Return every name for which Traefik ends TLS itself because of this rule."""
     return frozenset(name for call in _CALLS.finditer(rule) for name in _hosts_of(call))
 
 
-def names_of(rule: str, depth: int = 0) -> FrozenSet[str]:
+def names_of(rule: str, depth: int = 0) -> frozenset[str]:
     """Return the only hosts that a rule can match; none when it can match others, too."""
     alternatives = [[_names_of_term(term.strip(), depth) for term in _split(part, "&&")] for part in _split(rule, "||")]
     found = [next(filter(None, terms), _ANY_HOST) for terms in alternatives]
@@ -91,11 +90,11 @@ def by_pattern(rule: str, of_version_2: bool) -> str:
     return _CALLS.sub(replaced, rule)
 
 
-def _hosts_of(call: re.Match[str]) -> List[str]:
+def _hosts_of(call: re.Match[str]) -> list[str]:
     return _NAME.findall(call[2].lower()) if (call[1] or "").lower() in ("host", "hostheader") else []
 
 
-def _names_of_term(term: str, depth: int) -> FrozenSet[str]:
+def _names_of_term(term: str, depth: int) -> frozenset[str]:
     if term.startswith("(") and term.endswith(")") and depth < DEEPEST:
         return names_of(term[1:-1], depth + 1)
     call = _CALLS.fullmatch(term)

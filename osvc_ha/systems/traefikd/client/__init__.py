@@ -9,7 +9,6 @@ import signal
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Optional
 
 from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC
 from osvc_ha.cluster.traefik_versions import OLD_API, speaks_old_api
@@ -81,7 +80,7 @@ def environment(config: Config, host: Host) -> Given:
     return Given(MARK + "".join(f"{name}={value}\n" for name, value in found.items()))
 
 
-def variables_in(text: str) -> Dict[str, str]:
+def variables_in(text: str) -> dict[str, str]:
     """Parse NAME=VALUE lines, with or without quotes, `export` and comments. Unfit names the number of any other line."""
     found = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
@@ -93,7 +92,7 @@ def variables_in(text: str) -> Dict[str, str]:
     return found
 
 
-def unissued(stores: Sequence[AcmeStorage], config: Config, host: Host) -> Optional[float]:
+def unissued(stores: Sequence[AcmeStorage], config: Config, host: Host) -> float | None:
     """Return the seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
     if not config.acme_provider or all(f"*.{config.domain}" in store.names for store in stores if store.resolver.name == RESOLVER):
         return None
@@ -128,7 +127,7 @@ def _find(config: Config, host: Host) -> int:
     return found[0].pid if found else 0
 
 
-def _ask_own_version(config: Config, pid: int, host: Host) -> Optional[str]:
+def _ask_own_version(config: Config, pid: int, host: Host) -> str | None:
     """Another Traefik may have the port."""
     if not pid or not has_port(pid, endpoint(config.api)[1]):
         return None
@@ -139,7 +138,7 @@ def _answers(config: Config, pid: int, host: Host) -> bool:
     return _ask_own_version(config, pid, host) is not None
 
 
-def ask_version(config: Config, host: Host) -> Optional[str]:
+def ask_version(config: Config, host: Host) -> str | None:
     """Return the version of the Traefik at the API's address; None if none answers."""
     answer = ask_api(config.api, "/api/version", config.file(TRAEFIK_DYNAMIC), host)
     return str(answer.get("Version", "")) if isinstance(answer, dict) else None

@@ -12,7 +12,7 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List
+from typing import Any
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -100,20 +100,20 @@ def _name_earlier(resolver: Resolver, server: str, config: Config) -> Path:
     return config.file(EARLIER) / f"{hashlib.sha256(f'{resolver.name} {server}'.encode()).hexdigest()[:16]}.json"
 
 
-def _list_entries(section: Any) -> List[Any]:
+def _list_entries(section: Any) -> list[Any]:
     entries = at(section, "Certificates")
     return entries if isinstance(entries, list) else []
 
 
-def _parse_entry(entry: Any, source: str, remedy: str) -> List[Certificate]:
+def _parse_entry(entry: Any, source: str, remedy: str) -> list[Certificate]:
     with suppress(ValueError):
         return parse_pem(binascii.a2b_base64(str(at(entry, "certificate"))).decode(), source, remedy)
     return []
 
 
-def _read_document(file: Path | str, host: Host) -> Dict[str, Any]:
+def _read_document(file: Path | str, host: Host) -> dict[str, Any]:
     return parse_document(read_regular(str(file), host))
 
 
-def _write_document(file: Path, document: Dict[str, Any], host: Host) -> None:
+def _write_document(file: Path, document: dict[str, Any], host: Host) -> None:
     host.replace(file, json.dumps(document, indent=2), 0o600)

@@ -14,9 +14,8 @@ import json
 import os
 import sys
 from collections.abc import Iterator
-from typing import Dict, List, Tuple
 
-Held = Tuple[int, str, str]
+Held = tuple[int, str, str]
 
 
 def link(path: str) -> str:
@@ -36,7 +35,7 @@ def text(path: str) -> str:
         return ""
 
 
-def list_entries(path: str) -> List[str]:
+def list_entries(path: str) -> list[str]:
     """Return the entries of a directory; none when it cannot be read."""
     with contextlib.suppress(OSError):
         return os.listdir(path)
@@ -49,13 +48,13 @@ def inside(path: str, place: str) -> bool:
     return path == place or path.startswith(place + "/")
 
 
-def sockets(place: str) -> Dict[str, str]:
+def sockets(place: str) -> dict[str, str]:
     """Map each inode to path of the unix sockets that are bound there: they hold the mount."""
     rows = (line.split(None, 7) for line in text("/proc/net/unix").split("\n")[1:])
     return {row[6]: row[7] for row in rows if len(row) == 8 and inside(row[7], place)}
 
 
-def of_process(pid: int, place: str, bound: Dict[str, str]) -> Iterator[Held]:
+def of_process(pid: int, place: str, bound: dict[str, str]) -> Iterator[Held]:
     """Yield what one process holds of it: the first of each sort."""
     for what in ("cwd", "root", "exe"):
         if inside(link(f"/proc/{pid}/{what}"), place):
@@ -86,7 +85,7 @@ def of_kernel(place: str) -> Iterator[Held]:
             yield 0, "swap", file
 
 
-def of_namespaces(device: str, pids: List[int]) -> Iterator[Held]:
+def of_namespaces(device: str, pids: list[int]) -> Iterator[Held]:
     """Yield the processes that have the device mounted in a mount namespace of their own; one for each."""
     own = link("/proc/self/ns/mnt")
     seen = {own, ""}
@@ -106,7 +105,7 @@ def main(argument: str) -> None:
     """Print [pid, command, how, what] of each; pid 0 is the kernel."""
     asked = json.loads(argument)
     pids = sorted(int(name) for name in list_entries("/proc") if name.isdecimal() and int(name) != os.getpid())
-    found: List[Held] = list(of_kernel(asked["place"])) if asked["place"] else []
+    found: list[Held] = list(of_kernel(asked["place"])) if asked["place"] else []
     if asked["place"]:
         bound = sockets(asked["place"])
         for pid in pids:

@@ -7,7 +7,7 @@ import hashlib
 import json
 import sys
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.host import Host
@@ -101,7 +101,7 @@ def look(config: Config, host: Host) -> Actual:
     )
 
 
-def _errors(mount: Optional[Mount], host: Host) -> int:
+def _errors(mount: Mount | None, host: Host) -> int:
     """ext4 counts the errors it met since its last check."""
     with contextlib.suppress(ObserveError):
         lines = (host.read(Path(f"/sys/dev/block/{mount.device}/uevent")) or "").split("\n") if mount else ()
@@ -111,7 +111,7 @@ def _errors(mount: Optional[Mount], host: Host) -> int:
     return 0
 
 
-def _content(config: Config, host: Host) -> Optional[str]:
+def _content(config: Config, host: Host) -> str | None:
     """Return what the device holds; only asked while it may have to be formatted, for it opens the device."""
     with contextlib.suppress(ApplyError):
         done = host.run(["blkid", "-p", "-o", "export", config.device], seconds=config.mount_timeout)

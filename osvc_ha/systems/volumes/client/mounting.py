@@ -7,7 +7,6 @@ import os
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import List
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.secret_files import read_secret
@@ -59,7 +58,7 @@ def _read_xfs(config: Config, host: Host) -> None:
         raise ApplyError(f"{by_hand(config)}; xfs_repair -n says: {last_of(done)} (exit code {done.code})")
 
 
-def _run_in_english(argv: List[str], seconds: float, host: Host) -> Completed:
+def _run_in_english(argv: list[str], seconds: float, host: Host) -> Completed:
     """Run a check. Only its words tell a journal that is still to be replayed from damage, and it has translations."""
     return host.run(argv, seconds, env={**os.environ, "LC_ALL": "C"})
 
@@ -136,18 +135,18 @@ def _damaged(config: Config, host: Host) -> str:
     return f"; {by_hand(config)}; {' '.join(look)} says: {last_of(done)}"
 
 
-def _plain(config: Config, place: str, host: Host) -> List[str]:
+def _plain(config: Config, place: str, host: Host) -> list[str]:
     # By itself ext4 writes on after an error, and spreads the damage. Of two such options the later one counts.
     safe = ("errors=remount-ro",) if config.kind is Kind.EXT4 else ()
     return ["mount", "-t", config.kind.value, *_options(*safe, *config.options), config.device, place]
 
 
-def _gluster(config: Config, place: str, host: Host) -> List[str]:
+def _gluster(config: Config, place: str, host: Host) -> list[str]:
     backup = [f"backup-volfile-servers={':'.join(config.backup_servers)}"] if config.backup_servers else []
     return ["mount", "-t", "glusterfs", *_options(*backup, *config.options), config.device, place]
 
 
-def _ceph(config: Config, place: str, host: Host) -> List[str]:
+def _ceph(config: Config, place: str, host: Host) -> list[str]:
     """mount.ceph reads the key from the file, and hands it to the kernel alone."""
     named = bool(CEPH_NAME.match(config.device))
     words = [f"conf={config.ceph_conf}"] if named else [f"name={config.ceph_user}", f"conf={config.ceph_conf}"]
@@ -160,7 +159,7 @@ def _ceph(config: Config, place: str, host: Host) -> List[str]:
     return ["mount", "-t", "ceph", *_options(*words, *config.options), device, place]
 
 
-def _ceph_fuse(config: Config, place: str, host: Host) -> List[str]:
+def _ceph_fuse(config: Config, place: str, host: Host) -> list[str]:
     words = ["ceph-fuse", "--id", config.ceph_user, "-c", config.ceph_conf, f"--client_mount_timeout={config.mount_timeout}"]
     # Without its monitors, a process that asks how full it is would wait in the kernel, and keep the mount busy.
     words.append("--rados_mon_op_timeout=2")
@@ -173,15 +172,15 @@ def _ceph_fuse(config: Config, place: str, host: Host) -> List[str]:
     return [*words, place, *_options(*config.options)]
 
 
-def _bind(config: Config, place: str, host: Host) -> List[str]:
+def _bind(config: Config, place: str, host: Host) -> list[str]:
     return ["mount", "--bind", *_options(*config.options), folder_of(config, host), place]
 
 
-def _options(*words: str) -> List[str]:
+def _options(*words: str) -> list[str]:
     return ["-o", ",".join(words)] if words else []
 
 
-ARGV: Mapping[Kind, Callable[[Config, str, Host], List[str]]] = {
+ARGV: Mapping[Kind, Callable[[Config, str, Host], list[str]]] = {
     Kind.EXT4: _plain,
     Kind.XFS: _plain,
     Kind.GLUSTERFS: _gluster,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_secret
@@ -16,7 +15,7 @@ from osvc_ha.systems.volumes.state.servers import parse_count, parse_fs_status, 
 # Asks Ceph about the filesystem, by the mgr's `ceph fs status`.
 
 
-def ask_ceph(config: Config, host: Host) -> Tuple[Optional[CephFs], str]:
+def ask_ceph(config: Config, host: Host) -> tuple[CephFs | None, str]:
     """Return the filesystem, or why it could not be asked."""
     argv = ["ceph", "--id", config.ceph_user, "-c", config.ceph_conf, "--connect-timeout", str(config.health_seconds)]
     argv += ["-m", config.monitors] if config.monitors else []
@@ -58,7 +57,7 @@ class Asker:
         return done.out
 
 
-def ask_gluster(config: Config, host: Host) -> Tuple[Optional[Volume], str]:
+def ask_gluster(config: Config, host: Host) -> tuple[Volume | None, str]:
     """Return what is known of the volume, and why the rest is not."""
     give_up = host.monotonic() + config.health_seconds
     volume = None

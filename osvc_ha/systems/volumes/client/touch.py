@@ -24,7 +24,7 @@ import stat
 import sys
 import time
 from collections.abc import Callable
-from typing import Any, Dict
+from typing import Any
 
 LEFT_BEHIND_SECONDS = 0.2
 # Of ceph-fuse: client/mounting.py sets it to 2 s.
@@ -47,7 +47,7 @@ def is_mounted(path: str) -> bool:
         return any(row[4] == written for row in (line.split(" ", 5) for line in table) if len(row) > 5)
 
 
-def client_of(path: str, program: str) -> Dict[str, Any]:
+def client_of(path: str, program: str) -> dict[str, Any]:
     """Return the FUSE process that serves the mount: pid 0 when there is none here. The youngest, because a client outlives its unmount."""
     found = [(-1, 0, [""])]
     for name in os.listdir("/proc") if program else ():
@@ -65,7 +65,7 @@ def begun(pid: str) -> int:
         return int(source.read().rpartition(b")")[2].split()[19])
 
 
-def device_of(name: str, sort: str) -> Dict[str, str]:
+def device_of(name: str, sort: str) -> dict[str, str]:
     """Return its number, or why it cannot be used, and where a folder is without links. sort: block, folder, or "" for what is no file."""
     if not sort:
         return {"number": "", "trouble": ""}
@@ -92,7 +92,7 @@ def superblock(name: str) -> str:
     return ""
 
 
-def bare(path: str) -> Dict[str, Any]:
+def bare(path: str) -> dict[str, Any]:
     """Return a mount point on which nothing is mounted."""
     try:
         mode = os.lstat(path).st_mode
@@ -106,7 +106,7 @@ def bare(path: str) -> Dict[str, Any]:
         return {"kind": "directory", "entries": [entry.name for entry, _ in zip(entries, range(ENTRIES))]}
 
 
-def mounted(asked: Dict[str, Any], path: str) -> Dict[str, Any]:
+def mounted(asked: dict[str, Any], path: str) -> dict[str, Any]:
     """Does it answer?"""
     about = os.stat(path)
     with os.scandir(path) as entries:
@@ -139,7 +139,7 @@ def write(path: str) -> None:
         os.unlink(path)
 
 
-def touch(asked: Dict[str, Any], path: str) -> Dict[str, Any]:
+def touch(asked: dict[str, Any], path: str) -> dict[str, Any]:
     """Touch the volume, in the child. What the caller shows of an error is its name and the system's words."""
     device = device_of(asked["device"], asked["sort"])
     if asked["superblock"]:
@@ -150,7 +150,7 @@ def touch(asked: Dict[str, Any], path: str) -> Dict[str, Any]:
         return {"device": device, "error": errno.errorcode.get(error.errno or 0, str(error.errno)), "words": error.strerror or str(error)}
 
 
-def in_child(work: Callable[[], Dict[str, Any]], lock: str, seconds: float) -> Dict[str, Any]:
+def in_child(work: Callable[[], dict[str, Any]], lock: str, seconds: float) -> dict[str, Any]:
     """Done in a child that holds a lock, for so long; it is killed then, and left behind if it cannot be."""
     reading, writing = os.pipe()
     child = os.fork()
@@ -180,12 +180,12 @@ def in_child(work: Callable[[], Dict[str, Any]], lock: str, seconds: float) -> D
     return {"hung": True}
 
 
-def apart(path: str, lock: str) -> Dict[str, Any]:
+def apart(path: str, lock: str) -> dict[str, Any]:
     """Return how full a CephFS is, where its client gives up on monitors that do not answer; a process that waits would keep the mount
     busy.
     """
 
-    def ask() -> Dict[str, Any]:
+    def ask() -> dict[str, Any]:
         try:
             return {"used": space_of(path)}
         except OSError:
@@ -203,8 +203,8 @@ def main(text: str) -> None:
     client = client_of(path, asked["client"])
     if asked["apart"] and "same" in found and (not client["pid"] or any(BOUNDED in word for word in client["argv"])):
         found.update(apart(path, f"{asked['lock']}.space"))
-    place: Dict[str, Any] = {"path": path, "link": "", "kind": "directory", "entries": []}
-    answer: Dict[str, Any] = {"hung": False, "error": "", "words": "", "same": True, "used": -1, "stuck": 0, "alone": False}
+    place: dict[str, Any] = {"path": path, "link": "", "kind": "directory", "entries": []}
+    answer: dict[str, Any] = {"hung": False, "error": "", "words": "", "same": True, "used": -1, "stuck": 0, "alone": False}
     for part in (place, answer):
         part.update({key: value for key, value in found.items() if key in part})
     # A folder may hang as its mount does; a device's name does not.

@@ -9,7 +9,6 @@ import signal
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import List, Set, Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -43,7 +42,7 @@ class Holder:
         return f"process {self.pid} ({self.command[:60]}), {self.how} {self.what}"
 
 
-def holders(host: Host, place: str = "", device: str = "") -> Tuple[Holder, ...]:
+def holders(host: Host, place: str = "", device: str = "") -> tuple[Holder, ...]:
     """Return what keeps a place busy, and which processes have a device mounted in another mount namespace.
 
     ApplyError when that is unknown.
@@ -83,7 +82,7 @@ def _held_by(found: str) -> str:
     return f": {found}; stop them, or set kill_holders=true" if found else "; no process on this node was found to use it"
 
 
-def in_the_way(config: Config, place: str, host: Host) -> Tuple[str, ...]:
+def in_the_way(config: Config, place: str, host: Host) -> tuple[str, ...]:
     """Return whom a stop with kill_holders would end."""
     if not config.kills:
         return ()
@@ -93,23 +92,23 @@ def in_the_way(config: Config, place: str, host: Host) -> Tuple[str, ...]:
         return ()
 
 
-def _ours() -> Set[int]:
+def _ours() -> set[int]:
     """Never ended: us, and who called us."""
     return {1, os.getpid(), os.getppid()}
 
 
-def named(found: Tuple[Holder, ...]) -> List[str]:
+def named(found: tuple[Holder, ...]) -> list[str]:
     """The first sort of each process is enough."""
     once = {holder.pid or holder.how: holder for holder in reversed(found)}
     return [str(holder) for holder in list(once.values())[::-1]]
 
 
-def _named(found: Tuple[Holder, ...]) -> str:
+def _named(found: tuple[Holder, ...]) -> str:
     shown = named(found)
     return "; ".join(shown[:SHOWN]) + (f"; and {len(shown) - SHOWN} more" if len(shown) > SHOWN else "")
 
 
-def _end(found: Tuple[Holder, ...], config: Config, place: str, host: Host) -> None:
+def _end(found: tuple[Holder, ...], config: Config, place: str, host: Host) -> None:
     """SIGTERM, and SIGKILL for those that stay."""
     pids = sorted({holder.pid for holder in found if holder.pid} - _ours())
     if pids:
@@ -123,7 +122,7 @@ def _end(found: Tuple[Holder, ...], config: Config, place: str, host: Host) -> N
         pids = sorted({holder.pid for holder in holders(host, place) if holder.pid} & set(pids))
 
 
-def _are_gone(pids: Tuple[int, ...], host: Host) -> bool:
+def _are_gone(pids: tuple[int, ...], host: Host) -> bool:
     return not any(host.alive(pid) for pid in pids)
 
 
@@ -162,7 +161,7 @@ def _released(config: Config, place: str, pid: int, host: Host) -> Completed:
 
 def _at_last(config: Config, place: str, host: Host) -> Completed:
     """Unmount, again and again while it is busy, for a while."""
-    tries: List[Completed] = []
+    tries: list[Completed] = []
 
     def unmounted() -> bool:
         tries.append(_umount(config, place, host))

@@ -21,8 +21,6 @@ Theory.
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Step, Verb
@@ -203,7 +201,7 @@ MOUNTED = {Verb.START: True, Verb.STOP: False, Verb.UNPROVISION: False}
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Return whether it should be mounted here, and where the service is besides. A stop may know this node alone."""
     found = cluster.objects.get(config.path)
-    others: Tuple[str, ...] = ()
+    others: tuple[str, ...] = ()
     if found is not None and found.topology == "failover":
         up = (node for node in found.placed() if node != cluster.local and node in cluster.nodes)
         others = tuple(node for node in up if cluster.nodes[node].alive)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Tuple
-
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import same_host
 from osvc_ha.systems.volumes.config import CEPH_NAME, Config, Kind
@@ -56,7 +54,7 @@ def _same_cephfs(source: str, config: Config) -> bool:
     return source.rpartition(":/")[2].strip("/") == config.folder.strip("/")
 
 
-def _same_root(client: Tuple[str, ...], config: Config) -> bool:
+def _same_root(client: tuple[str, ...], config: Config) -> bool:
     """ceph-fuse has its folder nowhere but on its command line, ours with -r."""
     if not client:
         return True
@@ -65,7 +63,7 @@ def _same_root(client: Tuple[str, ...], config: Config) -> bool:
     )
 
 
-def _option(argv: Tuple[str, ...], name: str, other: str, default: str) -> str:
+def _option(argv: tuple[str, ...], name: str, other: str, default: str) -> str:
     for at, word in enumerate(argv):
         for each in (name, other):
             if word == each and at + 1 < len(argv):
@@ -108,7 +106,7 @@ def ended(actual: Actual, kills: bool) -> str:
     return f"; kill_holders ends {'; '.join(actual.holders)}" if kills and actual.holders else ""
 
 
-def are(things: Tuple[str, ...]) -> str:
+def are(things: tuple[str, ...]) -> str:
     """Return the verb for so many."""
     return "is" if len(things) == 1 else "are"
 

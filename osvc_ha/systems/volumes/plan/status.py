@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.volumes.config import Config, Kind
@@ -15,7 +14,7 @@ from .mounted import is_ours
 FULL = 97
 
 
-def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return the warnings."""
     config = desired.config
     found = list(_of_mount(actual, config)) if is_ours(actual, config) else []
@@ -35,7 +34,7 @@ def by_hand(config: Config) -> str:
     return f"{config.device} is damaged and needs {name} by hand: `{program} {config.device}`, while the service is stopped"
 
 
-def no_quorum(volume: Optional[Volume]) -> str:
+def no_quorum(volume: Volume | None) -> str:
     """Return which bricks are down, if that makes files unusable, as a sentence, or ""."""
     up = None if volume is None or not volume.started else volume.up
     if volume is None or up is None:
@@ -92,7 +91,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     return tuple(_facts(actual, desired.config))
 
 
-def _facts(actual: Actual, config: Config) -> Iterator[Tuple[str, str]]:
+def _facts(actual: Actual, config: Config) -> Iterator[tuple[str, str]]:
     if actual.mount is not None:
         yield "mounted", f"{actual.mount.source} at {actual.place.path}, {actual.mount.fstype}, {'ro' if actual.mount.read_only else 'rw'}"
     if actual.answer.used >= 0:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.volumes.config import Config
@@ -27,18 +26,18 @@ class Actual:
 
     place: Place
     device: Device
-    mount: Optional[Mount] = None
+    mount: Mount | None = None
     answer: Answer = Answer()
-    elsewhere: Tuple[str, ...] = ()
-    below: Tuple[str, ...] = ()
+    elsewhere: tuple[str, ...] = ()
+    below: tuple[str, ...] = ()
     errors: int = 0
-    content: Optional[str] = None
+    content: str | None = None
     client: Client = Client()
     damage: str = ""
-    hidden: Tuple[str, ...] = ()
-    holders: Tuple[str, ...] = ()
-    volume: Optional[Volume] = None
-    cephfs: Optional[CephFs] = None
+    hidden: tuple[str, ...] = ()
+    holders: tuple[str, ...] = ()
+    volume: Volume | None = None
+    cephfs: CephFs | None = None
     unheard: str = ""
 
 
@@ -53,6 +52,6 @@ class Desired:
     verb: Verb
     config: Config
     local: str
-    mounted: Optional[bool]
-    others: Tuple[str, ...] = ()
+    mounted: bool | None
+    others: tuple[str, ...] = ()
     moves: bool = True

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Optional, Tuple
+from typing import Any
 
 from osvc_ha.machine.mounts import plain
 from osvc_ha.planner.errors import ObserveError
@@ -28,8 +28,8 @@ class Mount:
     at: str
     fstype: str
     source: str
-    own: Tuple[str, ...] = ()
-    shared: Tuple[str, ...] = ()
+    own: tuple[str, ...] = ()
+    shared: tuple[str, ...] = ()
 
     @property
     def read_only(self) -> bool:
@@ -42,7 +42,7 @@ class Mount:
         return bool(READ_ONLY & set(self.shared)) and "ro" not in self.own
 
 
-def parse_mountinfo(text: str) -> Tuple[Mount, ...]:
+def parse_mountinfo(text: str) -> tuple[Mount, ...]:
     """Return the rows, in the kernel's order: of two at one place, the later hides the earlier. ObserveError for a row of another form."""
     return tuple(_row(line) for line in text.split("\n") if line)
 
@@ -67,17 +67,17 @@ def _row(line: str) -> Mount:
     )
 
 
-def topmost(mounts: Sequence[Mount], place: str) -> Optional[Mount]:
+def topmost(mounts: Sequence[Mount], place: str) -> Mount | None:
     """Return what one sees there; None when nothing is mounted."""
     return next((mount for mount in reversed(mounts) if mount.at == place), None)
 
 
-def below(mounts: Sequence[Mount], place: str) -> Tuple[str, ...]:
+def below(mounts: Sequence[Mount], place: str) -> tuple[str, ...]:
     """Mount points inside it."""
     return tuple(sorted({mount.at for mount in mounts if mount.at.startswith(f"{place}/")}))
 
 
-def elsewhere(mounts: Sequence[Mount], place: str, device: str) -> Tuple[str, ...]:
+def elsewhere(mounts: Sequence[Mount], place: str, device: str) -> tuple[str, ...]:
     """Return where else a device is mounted, in whole."""
     return tuple(sorted({mount.at for mount in mounts if device and mount.device == device and mount.root == "/" and mount.at != place}))
 
@@ -95,7 +95,7 @@ class Place:
     path: str
     link: str = ""
     kind: str = "directory"
-    entries: Tuple[str, ...] = ()
+    entries: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ class Client:
     """The FUSE process that serves a mount: pid 0 when there is none on this node."""
 
     pid: int = 0
-    argv: Tuple[str, ...] = ()
+    argv: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

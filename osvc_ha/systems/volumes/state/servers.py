@@ -7,7 +7,6 @@ import re
 import xml.etree.ElementTree as Xml
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError
 
@@ -19,12 +18,12 @@ class CephFs:
     """One filesystem. ranks: name and state of each metadata server that has one, ``m active``. clients: how many mount it."""
 
     name: str
-    ranks: Tuple[Tuple[str, str], ...]
+    ranks: tuple[tuple[str, str], ...]
     standbys: int
     clients: int
 
     @property
-    def missing(self) -> Tuple[str, ...]:
+    def missing(self) -> tuple[str, ...]:
         """Servers that do not serve, as ``m (replay)``."""
         return tuple(f"{server or 'no server'} ({state})" for server, state in self.ranks if state != "active")
 
@@ -55,7 +54,7 @@ COUNTED = re.compile(r"Number of entries: *[0-9]+\Z")
 class Group:
     """Bricks that hold the same files, in order, as ``server:/folder``. needed: how many must be up to write."""
 
-    bricks: Tuple[str, ...]
+    bricks: tuple[str, ...]
     needed: int
     # A replica's first brick decides between two halves (cluster.quorum-type auto).
     first_decides: bool = False
@@ -77,20 +76,20 @@ class Volume:
     name: str
     started: bool
     sort: str
-    groups: Tuple[Group, ...]
+    groups: tuple[Group, ...]
     quorum: str = "none"
-    up: Optional[frozenset[str]] = None
-    pending: Optional[int] = None
-    split: Optional[int] = None
-    split_files: Tuple[str, ...] = ()
+    up: frozenset[str] | None = None
+    pending: int | None = None
+    split: int | None = None
+    split_files: tuple[str, ...] = ()
 
     @property
-    def bricks(self) -> Tuple[str, ...]:
+    def bricks(self) -> tuple[str, ...]:
         """All, in order."""
         return tuple(brick for group in self.groups for brick in group.bricks)
 
     @property
-    def down(self) -> Tuple[str, ...]:
+    def down(self) -> tuple[str, ...]:
         """Those that are known to be down."""
         return () if self.up is None else tuple(brick for brick in self.bricks if brick not in self.up)
 
@@ -145,7 +144,7 @@ def parse_up(text: str) -> frozenset[str]:
     return frozenset(f"{host}:{path}" for host, path, status in nodes if status == "1" and path.startswith("/"))
 
 
-def parse_heal(text: str) -> Tuple[Optional[int], Optional[int]]:
+def parse_heal(text: str) -> tuple[int | None, int | None]:
     """Parse `volume heal NAME info summary --xml`: entries that wait, and entries in split-brain; None when no brick could be asked.
 
     Each brick counts those that it knows of, so the largest number is the nearest.
@@ -158,12 +157,12 @@ def parse_heal(text: str) -> Tuple[Optional[int], Optional[int]]:
     )
 
 
-def parse_count(text: str) -> Optional[int]:
+def parse_count(text: str) -> int | None:
     """Parse `volume heal NAME statistics heal-count`, which has no XML: the largest number; None when no brick is counted."""
     counts = [int(line.rpartition(":")[2]) for line in text.split("\n") if COUNTED.match(line.strip())]
     return max(counts, default=None)
 
 
-def parse_split(text: str) -> Tuple[str, ...]:
+def parse_split(text: str) -> tuple[str, ...]:
     """Parse `volume heal NAME info split-brain --xml`: the files, sorted."""
     return tuple(sorted({(file.text or "").strip() for file in _parsed(text).iter("file")} - {""}))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from typing import Any, Optional
+from typing import Any
 
 
 class Refused(Exception):
@@ -30,12 +30,12 @@ def invalid(code: int, words: str) -> Refused:
     return Refused(400, 1004, "DNS Validation Error", [(code, words)])
 
 
-def success(result: Any, page: Optional[dict[str, int]] = None) -> bytes:
+def success(result: Any, page: dict[str, int] | None = None) -> bytes:
     """The envelope of a success."""
     return wrapped(json.dumps(result), page)
 
 
-def wrapped(result: str, page: Optional[dict[str, int]] = None) -> bytes:
+def wrapped(result: str, page: dict[str, int] | None = None) -> bytes:
     """The same around JSON that is made already: a page of 5,000 records is most of the double's work."""
     tail = f', "result_info": {json.dumps(page)}' if page else ""
     return f'{{"result": {result}, "success": true, "errors": [], "messages": []{tail}}}'.encode()

@@ -7,7 +7,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Optional
+from typing import Any
 
 from .answers import Refused, page_of, success, wrapped
 from .balancers import Balancers
@@ -56,13 +56,13 @@ class Double:
         self.closing.set()
         self._server.close()
 
-    def add_zone(self, name: str = "example.com", plan: str = "free", records_at_most: Optional[int] = None) -> Zone:
+    def add_zone(self, name: str = "example.com", plan: str = "free", records_at_most: int | None = None) -> Zone:
         """A zone without records."""
         zone = Zone(name, plan, records_at_most)
         self.zones[zone.ident] = zone
         return zone
 
-    def add_token(self, rights: Iterable[str] = ALL_RIGHTS, zones: Optional[Iterable[Zone]] = None) -> Token:
+    def add_token(self, rights: Iterable[str] = ALL_RIGHTS, zones: Iterable[Zone] | None = None) -> Token:
         """A token of 40 characters."""
         token = Token(secrets.token_hex(20), frozenset(rights), None if zones is None else frozenset(zone.ident for zone in zones))
         self.tokens[token.secret] = token
@@ -120,7 +120,7 @@ class Double:
         token.require("DNS:Edit" if method != "GET" or "DNS:Read" not in token.rights else "DNS:Read", zone.ident)
         return _records(zone, method, found[3], query, given)
 
-    def _balancing(self, kind: str, method: str, ident: Optional[str], query: dict[str, str], given: dict[str, Any]) -> bytes:
+    def _balancing(self, kind: str, method: str, ident: str | None, query: dict[str, str], given: dict[str, Any]) -> bytes:
         if ident is None and method == "GET":
             things = list(self.balancers.kept[kind].values())
             part, page = page_of(len(things), query, 50, 1000)
@@ -135,7 +135,7 @@ class Double:
         raise Refused(405, 10405, "Method not allowed for this authentication scheme")
 
 
-def _records(zone: Zone, method: str, ident: Optional[str], query: dict[str, str], given: dict[str, Any]) -> bytes:
+def _records(zone: Zone, method: str, ident: str | None, query: dict[str, str], given: dict[str, Any]) -> bytes:
     if method == "GET" and ident is None:
         found = [record for record in zone.records.values() if _matches(record, query)]
         part, page = page_of(len(found), query, RECORDS_USUAL, RECORDS_MOST)

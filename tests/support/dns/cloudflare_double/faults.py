@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Optional
 
 # status: answer this instead. lost: do it, and never answer. reset: cut the connection; reset_after: do it first.
 # trickle: do it, and answer a byte at a time. garbage: do it, and answer what is no JSON.
@@ -20,7 +19,7 @@ class Fault:
     path: str = ""
     times: int = 1
     status: int = 500
-    retry_after: Optional[str] = None
+    retry_after: str | None = None
 
     def hits(self, method: str, path: str) -> bool:
         """Does it strike this call?"""
@@ -43,7 +42,7 @@ class Faults:
         """Act right before the call of this number, counted from 1 since the double began."""
         self._actions[number] = act
 
-    def strike(self, number: int, method: str, path: str) -> Optional[Fault]:
+    def strike(self, number: int, method: str, path: str) -> Fault | None:
         """The fault of this call, if any."""
         if number in self._actions:
             self._actions.pop(number)()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable
-from typing import Optional
 
 WINDOW = 300.0
 
@@ -20,7 +19,7 @@ class CallLimit:
         self.most_seen = 0
         self._calls: deque[float] = deque()
 
-    def count(self) -> tuple[dict[str, str], Optional[int]]:
+    def count(self) -> tuple[dict[str, str], int | None]:
         """The headers of this call's answer, and the seconds to wait when it is one too many.
 
         Whether the window slides is not documented; one that slides is the stricter.

@@ -9,7 +9,7 @@ import socket
 import struct
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Any
 from urllib.parse import parse_qsl, urlsplit
 
 from .answers import Refused
@@ -82,7 +82,7 @@ class _Caller(BaseHTTPRequestHandler):
     do_POST = do_PUT = do_PATCH = do_DELETE = do_GET
 
     def _decide(
-        self, double: Double, fault: Optional[Fault], wait: Optional[int], path: str, query: dict[str, str], text: bytes
+        self, double: Double, fault: Fault | None, wait: int | None, path: str, query: dict[str, str], text: bytes
     ) -> tuple[int, bytes]:
         if fault is not None and fault.kind == "reset":
             return 0, b""
@@ -97,7 +97,7 @@ class _Caller(BaseHTTPRequestHandler):
         except Refused as refused:
             return refused.status, refused.body()
 
-    def _send(self, fault: Optional[Fault], status: int, headers: dict[str, str], body: bytes) -> None:
+    def _send(self, fault: Fault | None, status: int, headers: dict[str, str], body: bytes) -> None:
         kind = fault.kind if fault is not None else ""
         if kind == "lost":
             self.server.double.closing.wait(LONGEST_SILENCE)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import uuid
 from dataclasses import dataclass, field
-from typing import Any, Optional
+from typing import Any
 
 from .answers import Refused
 
@@ -21,7 +21,7 @@ class Token:
 
     secret: str
     rights: frozenset[str] = ALL_RIGHTS
-    zones: Optional[frozenset[str]] = None
+    zones: frozenset[str] | None = None
     status: str = "active"
     ident: str = field(default_factory=lambda: uuid.uuid4().hex)
 
@@ -39,7 +39,7 @@ class Token:
         return {"id": self.ident, "status": self.status}
 
 
-def who_calls(tokens: dict[str, Token], authorization: Optional[str], other: bool) -> Token:
+def who_calls(tokens: dict[str, Token], authorization: str | None, other: bool) -> Token:
     """The token of a call. 9106, 6003, 9109: as reported; that 9109 comes with 403, too.
 
     other: the call carries X-Auth-Key or X-Auth-Email, which go before a token, and there is no such account here.

@@ -6,8 +6,8 @@ import json
 import uuid
 from collections import defaultdict
 from collections.abc import Iterable
-from datetime import datetime, timezone
-from typing import Any, Optional
+from datetime import UTC, datetime
+from typing import Any
 
 from .answers import Refused
 from .rules import PROXIABLE, completed
@@ -22,13 +22,13 @@ ADDRESSES = frozenset({"A", "AAAA"})
 
 def now() -> str:
     """The API's time format."""
-    return datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 class Zone:
     """Records by id, in the order in which they were made."""
 
-    def __init__(self, name: str, plan: str = "free", records_at_most: Optional[int] = None) -> None:
+    def __init__(self, name: str, plan: str = "free", records_at_most: int | None = None) -> None:
         self.name = name
         self.plan = plan
         # active, pending, initializing, moved, deleted or deactivated.

@@ -6,7 +6,7 @@ import io
 import json
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -32,13 +32,13 @@ class Terminal(io.StringIO):
         return True
 
 
-def scene(name: str, passed: bool, why: str = "", kept: Optional[set[int]] = None) -> SceneResult:
+def scene(name: str, passed: bool, why: str = "", kept: set[int] | None = None) -> SceneResult:
     """A scene in which one writer wrote 1 and 2 and was out for 2.5 s."""
     ops = [Op(1, 10.0, 0.1, Outcome.OK), Op(2, 11.0, 0.1, Outcome.REFUSED), Op(3, 12.25, 0.25, Outcome.OK)]
     return SceneResult(name, summarise([Ledger.of("w", ops)], None if kept is None else {"w": kept}), passed, why)
 
 
-def printed(*rows: SceneResult, out: Optional[io.StringIO] = None) -> tuple[int, str]:
+def printed(*rows: SceneResult, out: io.StringIO | None = None) -> tuple[int, str]:
     """Exit code and text."""
     out = out or io.StringIO()
     return print_scenes(rows, out), out.getvalue()

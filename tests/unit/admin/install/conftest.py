@@ -7,7 +7,6 @@ import sys
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional
 
 import pytest
 
@@ -83,7 +82,7 @@ def run(places: Places, om: Om, host: Host, monkeypatch: pytest.MonkeyPatch, tmp
     monkeypatch.setenv("OSVC_ROOT_PATH", str(tmp_path / "no-daemon"))
 
     def do(
-        gone: bool = False, check: bool = False, with_agent: bool = True, importing: bool = False, command: Optional[Path] = None
+        gone: bool = False, check: bool = False, with_agent: bool = True, importing: bool = False, command: Path | None = None
     ) -> install.Answer:
         python = AgentPython(tmp_path / "agent", sys.executable) if importing else None
         node = install.Node(replace(places, command=command), om if with_agent else None, python, host)

@@ -7,7 +7,6 @@ import re
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import List, Optional
 
 import pytest
 
@@ -45,12 +44,12 @@ def install(*known: Migration, is_dry: bool = False) -> Outcome:
     return migrating.run_migrations(migrating.list_due(known, Host()), True, is_dry, Host())
 
 
-def list_changed(outcome: Outcome) -> List[str]:
+def list_changed(outcome: Outcome) -> list[str]:
     """Return what the steps name."""
     return [step.on for step in outcome.steps]
 
 
-def set_peer(monkeypatch: pytest.MonkeyPatch, peer: Optional[Node]) -> None:
+def set_peer(monkeypatch: pytest.MonkeyPatch, peer: Node | None) -> None:
     """Have the agent show this other node; None: it does not answer."""
     cluster = peer and Cluster("id", "test", "n1", {"n1": Node("n1", True), "n2": peer}, {})
     monkeypatch.setattr(migrating, "_read_cluster", lambda host: cluster)

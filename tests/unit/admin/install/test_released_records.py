@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from typing import List
 
 import pytest
 
@@ -21,7 +20,7 @@ ADDED = dict(zip(RELEASES, ("labels", "keywords tuning", "last_backup folder log
 SHARED = ["last_backup", "folder", "login", "alerts", "project", "version"]
 
 
-def run_in(tree: Path, verb: str, folder: Path, kinds: List[str]) -> None:
+def run_in(tree: Path, verb: str, folder: Path, kinds: list[str]) -> None:
     """Have the code of this tree write the records, or assert their values."""
     folder.mkdir(exist_ok=True)
     argv = [sys.executable, stored_records.__file__, verb, str(folder), *kinds]
@@ -29,7 +28,7 @@ def run_in(tree: Path, verb: str, folder: Path, kinds: List[str]) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def list_kinds(release: str) -> List[str]:
+def list_kinds(release: str) -> list[str]:
     """Return all kinds that a release has."""
     return [kind for other in RELEASES[: RELEASES.index(release) + 1] for kind in ADDED[other].split()]
 

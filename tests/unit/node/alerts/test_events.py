@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -122,7 +122,7 @@ class World:
     def _report(self, node):
         log = [{"level": "warn", "message": line} for line in self.lines.get(node, ())]
         copy = self.copies[node][stored.LEDGER]
-        ledger = {"config": {"csum": str(hash(copy.text)), "updated_at": datetime.fromtimestamp(copy.date, timezone.utc).isoformat()}}
+        ledger = {"config": {"csum": str(hash(copy.text)), "updated_at": datetime.fromtimestamp(copy.date, UTC).isoformat()}}
         instances = {SHOP: {"status": {"resources": {"app#1": {"log": log}}}}, stored.LEDGER: ledger}
         return {"monitor": {"state": self.states.get(node, "idle")}, "instance": instances}
 

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 import pytest
 
@@ -292,7 +292,7 @@ def test_a_file_that_changes_wakes(tmp_path: Path, way: str) -> None:
 def test_without_a_file_nothing_is_followed() -> None:
     """The agent's node has no snapshot to look at."""
     before = threading.active_count()
-    none: Optional[Path] = None
+    none: Path | None = None
     with follow_file(none, lambda: None, 0.01):
         assert threading.active_count() == before
 

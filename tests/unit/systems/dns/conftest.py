@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Optional, Union
+from typing import Any
 
 import pytest
 
@@ -69,7 +69,7 @@ def check_zone(records: Iterable[Record]) -> None:
 class World:
     """One cluster, one zone, one node that looks and writes."""
 
-    def __init__(self, told: Optional[Mapping[str, Any]] = None, records: Iterable[Union[str, Record]] = (), **keywords: str) -> None:
+    def __init__(self, told: Mapping[str, Any] | None = None, records: Iterable[str | Record] = (), **keywords: str) -> None:
         self.config = SYSTEM.parse({"domain": "example.com", **keywords})
         self.cluster = cluster_of(told or {})
         self.zone = [one if isinstance(one, Record) else record_of(one) for one in records]

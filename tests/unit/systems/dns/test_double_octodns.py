@@ -6,7 +6,6 @@ import pytest
 
 from tests.support.dns.cloudflare_double import Double
 
-pytest.importorskip("octodns", reason="octoDNS wants Python 3.10")
 
 from octodns.record import Record
 from octodns.zone import Zone

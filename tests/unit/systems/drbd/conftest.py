@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Mapping, Optional, Sequence, Tuple
+from typing import Any
 
 import pytest
 
@@ -56,9 +57,7 @@ def in_proc(proc: str, events: str) -> str:
 class Told:
     """A node whose DRBD says what was recorded. ``state``: a directory of samples/8.4, "" for one without the module."""
 
-    def __init__(
-        self, state: str = "connected_uptodate_secondary", dump: str = "fenced", change: Optional[Mapping[str, str]] = None
-    ) -> None:
+    def __init__(self, state: str = "connected_uptodate_secondary", dump: str = "fenced", change: Mapping[str, str] | None = None) -> None:
         self.change = dict(change or {})
         # Parts of `drbdsetup show` that are otherwise: what the kernel runs it with, whatever the file says.
         self.shown: Mapping[str, str] = {}
@@ -73,7 +72,7 @@ class Told:
         self.host = FakeHost(files, {"drbdadm": self.drbdadm, "drbdsetup": self.drbdsetup, "dmesg": self.dmesg})
         self.become(state)
 
-    def become(self, state: str, change: Optional[Mapping[str, str]] = None) -> None:
+    def become(self, state: str, change: Mapping[str, str] | None = None) -> None:
         """Another recorded state."""
         self.state = state
         self.change = self.change if change is None else dict(change)
@@ -166,7 +165,7 @@ def cluster_of(local: str, alive: Sequence[str] = ("n1", "n2", "n3"), nodes: Seq
 class Scene:
     """One look at one node: ``actual``, ``desired`` and ``steps``."""
 
-    def __init__(self, told: Told, local: str, verb: Verb, cluster: Optional[Cluster] = None, **keywords: str) -> None:
+    def __init__(self, told: Told, local: str, verb: Verb, cluster: Cluster | None = None, **keywords: str) -> None:
         self.told = told
         self.config = parse({"path": SERVICE, "res": "r0", **keywords})
         self.cluster = cluster or cluster_of(local)
@@ -175,7 +174,7 @@ class Scene:
         self.steps: Plan = plan(self.actual, self.desired)
 
     @property
-    def done(self) -> Tuple[str, ...]:
+    def done(self) -> tuple[str, ...]:
         """What the plan does, in order."""
         return tuple(step.do for step in self.steps)
 

@@ -131,7 +131,7 @@ class Events:
         for step in left:
             try:
                 self.world.do(step)
-            except (self.refused, UnsafePlan):
+            except self.refused, UnsafePlan:
                 return
             if step.do == "remove" and self.decider == step.on:
                 # It was unprovisioned: a wish of meanwhile goes with the member, too.

@@ -1,7 +1,6 @@
 """Agent 2.1 provisions one instance, and the others when that is done: the one must not wait for the others."""
 
 from dataclasses import replace
-from typing import Optional
 
 import pytest
 
@@ -11,7 +10,7 @@ from osvc_ha.systems.mongo import SYSTEM
 from osvc_ha.systems.mongo.plan import desired, plan
 
 
-def seen(state: str, provisioned: Optional[bool], alive: bool = True) -> tuple[str, ...]:
+def seen(state: str, provisioned: bool | None, alive: bool = True) -> tuple[str, ...]:
     """Who waits, of n2 in such a state and n3 that runs."""
     instances = {
         "n1": Instance("n1", "down", state="provisioning", provisioned=False),

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import List
-
 from osvc_ha.systems.redis.client.witness import silence_of
 from osvc_ha.systems.redis.state.replies import Names
 
 NAMES = Names({"10.0.0.1": "n1", "10.0.0.2": "n2"}, 6379, 26379)
 
 
-def seen(address: str, port: str, milliseconds: int) -> List[object]:
+def seen(address: str, port: str, milliseconds: int) -> list[object]:
     """An entry as Sentinel writes it, with two of its forty fields."""
     return ["ip", address, "port", port, "last-ok-ping-reply", str(milliseconds)]
 

@@ -12,7 +12,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, List, NamedTuple
+from typing import Any, NamedTuple
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 # The direction bits of a request differ between CPUs.
@@ -120,7 +120,7 @@ def make_writable(path: Path) -> None:
     _call(path, SUBVOL_SETFLAGS, 0)
 
 
-def list_nested(path: Path) -> List[str]:
+def list_nested(path: Path) -> list[str]:
     """Return the names of up to 255 subvolumes in a subvolume."""
     references, count = _call(path, GET_SUBVOL_ROOTREF, tolerated=errno.EOVERFLOW)
     names = []

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 from itertools import combinations
-from typing import Dict, List, Set
 
 from osvc_ha.systems.folder.state import Copy, Term
 
@@ -26,7 +25,7 @@ def identify_copy(name: str) -> Copy:
     return Copy(Term(int(number), "", nonce), int(serial))
 
 
-def sort_snapshots(names: Iterable[str]) -> List[str]:
+def sort_snapshots(names: Iterable[str]) -> list[str]:
     """Return the snapshots among these names, the newest last."""
     return sorted(filter(NAME.fullmatch, names), key=lambda name: identify_copy(name)[:2])
 
@@ -42,7 +41,7 @@ class Holdings:
     def __init__(self, own: Collection[str], peers: Collection[str]) -> None:
         self._peers = peers
         self._inherited = set(own)
-        self._held: Dict[str, Set[str]] = {}
+        self._held: dict[str, set[str]] = {}
 
     def note_snapshots(self, node: str, names: Collection[str]) -> None:
         """Note a standby's answer."""
@@ -50,12 +49,12 @@ class Holdings:
             self._inherited.update(names)
         self._held[node] = set(names)
 
-    def list_needed(self, own: Collection[str]) -> Set[str]:
+    def list_needed(self, own: Collection[str]) -> set[str]:
         """Return the snapshots that no node may delete. A node that has not answered yet may have any from before this sender."""
         common = {find_common(*pair) for pair in combinations((own, *self._held.values()), 2)} - {""}
         return common if self._held.keys() >= set(self._peers) else common | self._inherited
 
-    def release_snapshots(self, node: str, own: Collection[str]) -> Set[str]:
+    def release_snapshots(self, node: str, own: Collection[str]) -> set[str]:
         """Return what a standby is told to keep, and count on no other snapshot of it from now on."""
         needed = self.list_needed(own)
         self._held[node] &= needed

@@ -11,7 +11,6 @@ import signal
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import List
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -46,7 +45,7 @@ class SnapshotDisk(Disk):
             self.image.root / name for name in (LIVE, "snapshots", "incoming", "aside")
         )
 
-    def list_snapshots(self) -> List[str]:
+    def list_snapshots(self) -> list[str]:
         """Return the whole snapshots, the newest last."""
         return sort_snapshots(self._host.names(self.snapshots))
 

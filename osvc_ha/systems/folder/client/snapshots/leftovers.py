@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import stat
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
@@ -49,7 +48,7 @@ def flatten_nested(live: Path, aside: Path, host: Host) -> None:
         LOG.warning("a subvolume in %s is not sent, and stays on this node: %r", live, str(error))
 
 
-def list_changes(live: Path, base: Optional[Path]) -> str:
+def list_changes(live: Path, base: Path | None) -> str:
     """Return a line for each file that differs from an earlier snapshot of the same subvolume. A container has chosen the names."""
     lines = []
     for name, now in walk_entries(live):

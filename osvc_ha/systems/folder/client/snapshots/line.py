@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from itertools import count
 from queue import Empty, SimpleQueue
-from typing import Any, Dict, Optional
+from typing import Any
 
 from osvc_ha.host import Host
 from osvc_ha.systems.folder.client.link import Link, is_answer
@@ -23,9 +23,9 @@ class Line(Link):
         self._numbers = count()
         self._writing = threading.Lock()
         self._changing = threading.Lock()
-        self._waiting: Dict[int, SimpleQueue[bytes]] = {}
+        self._waiting: dict[int, SimpleQueue[bytes]] = {}
         # What was read in place of an answer, once the connection has ended.
-        self.last_words: Optional[bytes] = None
+        self.last_words: bytes | None = None
         threading.Thread(target=self._read_answers, daemon=True).start()
 
     def _read_answers(self) -> None:
@@ -45,7 +45,7 @@ class Line(Link):
     def _read_errors(self) -> bytes:
         return b""
 
-    def _exchange(self, question: Mapping[str, Any], seconds: float) -> Optional[bytes]:
+    def _exchange(self, question: Mapping[str, Any], seconds: float) -> bytes | None:
         with self._changing:
             if self.last_words is not None:
                 return self.last_words

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Set, Tuple
+from typing import NamedTuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.freezer import (
@@ -36,8 +36,8 @@ NO_FREEZER = "its containers have no cgroup v2 of their own, so snapshots are ta
 class Writers(NamedTuple):
     """Holds a survey of all processes. devices: mount point -> its device. cgroups: device -> those of its writers; "" for none."""
 
-    devices: Dict[str, str]
-    cgroups: Dict[str, Set[str]]
+    devices: dict[str, str]
+    cgroups: dict[str, set[str]]
 
 
 @lru_cache(maxsize=1)
@@ -59,12 +59,12 @@ def _survey_writers(second: int, host: Host) -> Writers:
     return found
 
 
-def _list_live_mounts(mountinfo: str) -> List[List[str]]:
+def _list_live_mounts(mountinfo: str) -> list[list[str]]:
     rows = (line.split() for line in mountinfo.splitlines() if f" /{LIVE}" in line)
     return [row for row in rows if f"{row[3]}/".startswith(f"/{LIVE}/")]
 
 
-def _list_written_devices(mountinfo: str, inherited: Tuple[str, ...]) -> Set[str]:
+def _list_written_devices(mountinfo: str, inherited: tuple[str, ...]) -> set[str]:
     """inherited: the node's own mounts, such as Docker's volumes, which each sandboxed daemon has too. Only our rsync has nosymfollow."""
     rows = (row for row in _list_live_mounts(mountinfo) if not row[4].endswith(inherited))
     return {row[2] for row in rows if row[5].startswith("rw") and "nosymfollow" not in row[5]}

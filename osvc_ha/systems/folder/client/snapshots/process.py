@@ -9,7 +9,6 @@ import sys
 from collections.abc import Mapping
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
-from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder, plain_environment
@@ -56,7 +55,7 @@ def _read_peers(config: Config, host: Host) -> list[str]:
     return list(json.loads(host.read(config.runtime(ORDERS)) or "{}").get("peers", ()))
 
 
-def find_senders(config: Config, host: Host) -> Dict[str, int]:
+def find_senders(config: Config, host: Host) -> dict[str, int]:
     """Return the standbys, if the sender has this folder."""
     return dict.fromkeys(_read_peers(config, host), 0) if _is_locked(config.runtime(SENDING)) else {}
 
@@ -118,11 +117,11 @@ def finish(desired: Desired, host: Host) -> None:
     deactivate(config, host)
 
 
-def _send_last(links: Mapping[str, Link], disk: SnapshotDisk, copy: Copy, host: Host) -> Dict[str, str]:
+def _send_last(links: Mapping[str, Link], disk: SnapshotDisk, copy: Copy, host: Host) -> dict[str, str]:
     """Return the error of each node that lacks it. The service waits for a full stream only if no node has taken an incremental one."""
     give_up = host.monotonic() + disk.config.final_timeout
 
-    def try_nodes(may_be_full: bool) -> Dict[str, str]:
+    def try_nodes(may_be_full: bool) -> dict[str, str]:
         def try_node(node: str) -> str:
             try:
                 Stream(links[node], disk, copy.term, seconds=give_up - host.monotonic()).send_once(copy, 0.0, may_be_full)

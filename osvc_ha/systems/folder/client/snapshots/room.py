@@ -6,7 +6,7 @@ sparse end, so that a sudden large write fits. That end is given up when the dis
 
 from __future__ import annotations
 
-from typing import NamedTuple, Tuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.conventions import SMALLEST_IMAGE
 
@@ -42,7 +42,7 @@ class Room(NamedTuple):
         return max(0, self.unused - max(0, self.size - self.reserved) + self.spare)
 
 
-def plan_room(room: Room) -> Tuple[int, int]:
+def plan_room(room: Room) -> tuple[int, int]:
     """Return the bytes to reserve, and the size of btrfs."""
     reserved = max(room.reserved, min(room.allocated + AHEAD, room.reserved + room.spare), min(room.allocated, room.reserved + room.free))
     spare = max(0, room.spare - (reserved - room.reserved))

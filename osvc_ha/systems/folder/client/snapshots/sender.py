@@ -9,7 +9,6 @@ import signal
 import threading
 import time
 from contextlib import ExitStack
-from typing import Dict, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -47,10 +46,10 @@ class Folder:
             raise ApplyError(f"{self._config.data} was removed, so nothing is sent; restart {self._config.path}")
         self._own = own
         self._holdings = Holdings(self._disk.list_snapshots(), self._peers)
-        self._newest: Optional[Copy] = None
+        self._newest: Copy | None = None
         # When the newest snapshot last had every write, and when the next round begins.
         self._moment = self._due = 0.0
-        self._sending: Dict[str, str] = {}
+        self._sending: dict[str, str] = {}
 
     def run(self) -> None:
         """Send until ``end`` is called. The lock on SENDING tells other processes that."""
@@ -105,7 +104,7 @@ class Folder:
                 self._holdings.note_snapshots(node, report.theirs.snapshots)
         return moment
 
-    def _supply_snapshot(self, node: str) -> Tuple[Copy, float]:
+    def _supply_snapshot(self, node: str) -> tuple[Copy, float]:
         with self._lock:
             if self._over.is_set():
                 raise ApplyError("the folder is no longer active")
@@ -115,7 +114,7 @@ class Folder:
             self._sending[node] = name_snapshot(self._newest)
             return self._newest, self._moment
 
-    def _renew_snapshot(self) -> Tuple[Copy, float]:
+    def _renew_snapshot(self) -> tuple[Copy, float]:
         """Return the newest snapshot, or a new one after a change."""
         disk = self._disk
         moment = time.monotonic()
@@ -134,7 +133,7 @@ class Folder:
 def serve_folders(host: Host) -> None:
     """Send each folder that has its orders in FOLDERS."""
     lines = Lines(host)
-    folders = dict[str, Optional[Folder]]()
+    folders = dict[str, Folder | None]()
     while wanted := {name for name in os.listdir(FOLDERS) if not name.startswith(".")}:
         for name in folders.keys() - wanted:
             if folder := folders.pop(name):
@@ -146,7 +145,7 @@ def serve_folders(host: Host) -> None:
         folder.end()
 
 
-def _begin_folder(name: str, lines: Lines, host: Host) -> Optional[Folder]:
+def _begin_folder(name: str, lines: Lines, host: Host) -> Folder | None:
     try:
         folder = Folder((FOLDERS / name).read_text(), lines, host)
     except (HaError, OSError) as error:

@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from threading import Event
-from typing import Any, Optional
+from typing import Any
 
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.ssh import SSH_FAILED, ssh_to
@@ -32,7 +32,7 @@ class Unusable(ApplyError):
 class Stream:
     """Sends a snapshot. It fails when ``over`` is set, or after ``seconds``."""
 
-    def __init__(self, link: Link, disk: SnapshotDisk, term: Term, over: Optional[Event] = None, seconds: float = math.inf) -> None:
+    def __init__(self, link: Link, disk: SnapshotDisk, term: Term, over: Event | None = None, seconds: float = math.inf) -> None:
         self._link = link
         self._disk = disk
         self._term = term
