@@ -1,6 +1,6 @@
 """Tells at once when a process of this machine ends, whoever started it.
 
-The kernel reports the end of a process through a pidfd, and until then the waiting thread costs nothing. Where Python or the kernel has no
+The kernel reports the end of a process through a pidfd, and until then the waiting thread costs nothing. Where the kernel has no
 pidfd, the thread reads /proc five times a second.
 """
 
@@ -10,10 +10,10 @@ import contextlib
 import errno
 import os
 import select
-import signal
 import threading
 import time
 from collections.abc import Callable, Collection
+lazy import ctypes
 
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import age_of, has_ended, identity, started
@@ -21,9 +21,12 @@ from osvc_ha.machine.threads import Thread
 
 # Waits for one process and signals it, although the kernel uses pids again.
 #
-# A pidfd guarantees that. Linux before 5.3, some seccomp filters and some builds of Python, such as conda-forge's, have none. There the
-# start time in /proc tells the process from a later one, and is read right before each signal.
+# A pidfd guarantees that. Linux before 5.3 and some seccomp filters have none. There the start time in /proc tells the process from a later
+# one, and is read right before each signal.
 
+# System calls, with one number on all architectures. Some builds of Python, such as conda-forge's, lack the functions for them.
+PIDFD_SEND_SIGNAL = 424
+PIDFD_OPEN = 434
 END_POLL = 0.005
 
 
@@ -59,8 +62,8 @@ class Handle:
         if self.wait(0.0):
             return
         with contextlib.suppress(ProcessLookupError):
-            if self._fd is not None and hasattr(signal, "pidfd_send_signal"):
-                signal.pidfd_send_signal(self._fd, number)
+            if self._fd is not None:
+                _call_kernel(PIDFD_SEND_SIGNAL, self._fd, number, 0, 0)
             else:
                 os.kill(self._pid, number)
 
@@ -74,9 +77,16 @@ class Handle:
 def open_pidfd(pid: int) -> int | None:
     """Return None when the process has ended, and where there is no pidfd."""
     try:
-        return os.pidfd_open(pid)
-    except AttributeError, OSError:
+        return _call_kernel(PIDFD_OPEN, pid, 0)
+    except OSError:
         return None
+
+
+def _call_kernel(*arguments: int) -> int:
+    answer: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, arguments))
+    if answer < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return answer
 
 
 POLL = 0.2

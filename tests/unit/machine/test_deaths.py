@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import queue
 import signal
 import threading
@@ -19,7 +18,7 @@ from osvc_ha.machine.deaths import Deaths
 def deaths(request, monkeypatch):
     """Deaths with a queue of what it has reported."""
     if request.param == "proc":
-        monkeypatch.delattr(os, "pidfd_open", raising=False)
+        monkeypatch.setattr("osvc_ha.machine.deaths.open_pidfd", lambda _: None)
     reported = queue.Queue()
     with Deaths(lambda owner, pid: reported.put((owner, pid, time.monotonic())), Host()) as found:
         found.reported = reported

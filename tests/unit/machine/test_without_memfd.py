@@ -50,4 +50,4 @@ def test_only_files_with_a_fallback_call_these_functions():
     """A new call elsewhere would end with a traceback on such a Python."""
     files = [*(TREE / "osvc_ha").rglob("*.py"), *(file for file in (TREE / "hooks").iterdir() if file.is_file())]
     calling = {file.name for file in files if re.search(r"\b(pidfd_open|pidfd_send_signal|memfd_create)\(", file.read_text())}
-    assert calling == {"deaths.py", "memory_files.py", "trigger.py"}
+    assert calling == {"memory_files.py", "trigger.py"}

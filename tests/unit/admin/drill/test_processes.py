@@ -23,10 +23,9 @@ from osvc_ha.planner.errors import ApplyError
 
 @pytest.fixture(params=["pidfd", "no pidfd"])
 def run(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Run]:
-    """A run of this test's own, also on a Python that was built like conda-forge's."""
+    """A run of this test's own, also on a kernel without pidfds."""
     if request.param == "no pidfd":
-        monkeypatch.delattr(os, "pidfd_open", raising=False)
-        monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
+        monkeypatch.setattr("osvc_ha.machine.deaths.open_pidfd", lambda _: None)
     with Run() as fresh:
         yield fresh
 
