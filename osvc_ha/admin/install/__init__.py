@@ -7,12 +7,14 @@ docs/install.md lists what is installed where.
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from osvc_ha import __version__
 from osvc_ha.admin.install import client, drivers
-from osvc_ha.admin.install.places import AgentPython, find_agent_python, find_places
+from osvc_ha.admin.install.places import AgentPython, find_agent_python, find_places, refuse_closed_python
 from osvc_ha.admin.install.plan import describe_foreign_files, desired, desired_gone, list_notes, plan
 from osvc_ha.admin.install.state import Actual, Desired, Places
 from osvc_ha.agents.feed import Feed
@@ -79,6 +81,8 @@ def look(node: Node, gone: bool) -> Answer:
 
 def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
     """Do the steps; the answer lists them. ApplyError names the step that failed; earlier ones stay done."""
+    if not gone:
+        refuse_closed_python(Path(sys.executable), node.host)
     wanted = _choose_desired(node, gone)
     actual = _observe(node, wanted)
     todo = plan(actual, wanted, node.places)

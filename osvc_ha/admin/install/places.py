@@ -13,10 +13,12 @@ import osvc_ha
 from osvc_ha.admin.install.state import STABLE, Places
 from osvc_ha.agents.sockets import DEFAULTS
 from osvc_ha.host import Host
+from osvc_ha.machine.accounts import run_as
 from osvc_ha.planner.errors import ConfigError, ObserveError
 from osvc_ha.planner.registry import SYSTEMS
 
 COMMAND = Path("/usr/local/bin/osvc-ha")
+NOBODY = "65534"
 SAY = '[ -z "$1" ] || . "$1"; printf "%s\\n" "${OSVC_ROOT_PATH:-/usr/share/opensvc}" "${OSVC_PYTHON:-python}" "$PYTHONPATH"'
 
 
@@ -60,6 +62,22 @@ def find_places() -> Places:
     # The pages that messages name as docs/…. One link is enough, because no program imports them.
     manual = ["docs", "CHANGELOG.md"] if (share / "docs" / "install.md").is_file() else []
     return Places(program, package, share, (*manual, *files), list_site_drivers(package), command=_choose_command_link())
+
+
+def refuse_closed_python(python: Path, host: Host) -> None:
+    """Raise ConfigError if other accounts reach this virtualenv, but not the Python that it links to.
+
+    pyenv and uv put Python into root's home. Patroni runs as postgres, and would fail only at its next start, such as in a failover.
+    """
+
+    def is_open(path: Path) -> bool:
+        return host.run([*run_as(NOBODY), "test", "-x", str(path)]).code == 0
+
+    if is_open(python.parent) and not is_open(python):
+        raise ConfigError(
+            f"{python} links to a Python that only root can run, and the servers' accounts need it too; "
+            f"install Python outside /root, such as in /opt, remove {python}, and repeat the commands of the installation with that Python"
+        )
 
 
 def list_site_drivers(package: Path) -> dict[str, str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,6 +13,8 @@ from osvc_ha.admin.install import Answer
 from osvc_ha.admin.install import places as finding
 from osvc_ha.admin.install.plan import summarise_steps
 from osvc_ha.admin.install.state import Places
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ConfigError
 
 Run = Callable[..., Answer]
 
@@ -33,6 +37,23 @@ def test_a_program_of_that_name_stays(monkeypatch: pytest.MonkeyPatch, tmp_path:
         command.symlink_to(finding.STABLE / "bin/osvc-ha" if there == "link of ours" else "/opt/theirs/osvc-ha")
     monkeypatch.setattr(finding, "COMMAND", command)
     assert finding.find_places().command == (command if made else None)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can try a path as another account")
+def test_a_python_in_roots_home_is_refused() -> None:
+    """As pyenv and uv install it. Patroni could not start. A virtualenv that is closed as a whole was never meant for it."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:
+        top = Path(name)
+        top.chmod(0o755)
+        home = top / "home"
+        home.mkdir(0o700)
+        (home / "python").symlink_to("/bin/sh")
+        (top / "open").symlink_to("/bin/sh")
+        (top / "python").symlink_to(home / "python")
+        finding.refuse_closed_python(top / "open", Host())
+        finding.refuse_closed_python(home / "python", Host())
+        with pytest.raises(ConfigError, match="install Python outside /root"):
+            finding.refuse_closed_python(top / "python", Host())
 
 
 def test_an_uninstall_takes_the_link_and_leaves_its_folder(run: Run, places: Places, tmp_path: Path) -> None:
