@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from osvc_ha.agents.om_calls import attempt_om, reason_of
-from osvc_ha.cluster.agent_words import spell_words
+from osvc_ha.cluster.agent_words import WORDS, spell_words
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.peers import Peer, answerable
 from osvc_ha.planner.errors import ApplyError
@@ -25,6 +25,11 @@ def run_om_on(peer: Peer, words: Sequence[str]) -> None:
     done = attempt_om_on(peer, words)
     if done.code:
         raise ApplyError(f"{peer.node}: {spell_words(words)}: {reason_of(done)}")
+
+
+def freeze_instance_on(peer: Peer, path: str, agent: str) -> None:
+    """Freeze a node's instance of a service."""
+    run_om_on(peer, (path, *WORDS[agent]["freeze_instance"]))
 
 
 @answerable

@@ -9,8 +9,7 @@ from contextlib import ExitStack, contextmanager
 from osvc_ha.agents import holds
 from osvc_ha.agents.om_calls import is_queued
 from osvc_ha.agents.om_commands import switch_service
-from osvc_ha.agents.om_on_nodes import run_om_on
-from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.agents.om_on_nodes import freeze_instance_on
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
@@ -85,12 +84,11 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
 def _keeping_freezes(target: Target) -> Iterator[None]:
     """Put a person's freezes of a service back afterwards. The agents thaw each instance for a move."""
     cluster = target.read()
-    words = (target.path, *WORDS[cluster.agent]["freeze_instance"])
     frozen = [node for node, instance in cluster.object(target.path).instances.items() if instance.frozen]
     with ExitStack() as later:
         for peer in map(target.reach, frozen):
             if not peer.ask(_is_held, target.path):
-                later.callback(run_om_on, peer, words)
+                later.callback(freeze_instance_on, peer, target.path, cluster.agent)
         yield
 
 
