@@ -147,7 +147,8 @@ def test_a_launched_program_keeps_no_pipe_of_ours(host: Host, script: Script, tm
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may start a program as somebody else, or lower what the kernel spares")
 def test_a_launched_program_is_not_spared_by_the_kernel_and_runs_as_its_account(host: Host, script: Script, tmp_path: Path) -> None:
     """An agent's own protection from the kernel's out-of-memory killer is not its servers'."""
-    protect = "open('/proc/self/oom_score_adj', 'w').write('-1000'); "
+    # An agent has -1000, which not every root may set. Any other value is inherited alike.
+    protect = "Path('/proc/self/oom_score_adj').write_text('500'); "
     out, err = script(protect + "print(Host().launch(['sleep', '60'], Path(sys.argv[1]), user='nobody'))", tmp_path / "log").communicate()
     assert err == ""
     launched = int(out)

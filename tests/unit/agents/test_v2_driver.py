@@ -80,10 +80,10 @@ def test_the_real_program_gets_the_keywords_and_not_the_agents_python_path(drive
 
 
 def test_keywords_need_no_library_and_no_client():
-    """Agent 2.1 reads them in its own Python, for each of its commands."""
+    """Agent 2.1 reads them in its own Python, which is the distribution's, for each of its commands."""
     code = (
-        "import json, sys; from osvc_ha.planner.registry import *; "
+        "import json, sys, osvc_ha.agents.jobs.calls; from osvc_ha.planner.registry import *; "
         "print(json.dumps([[len(load_keywords(name)) for name in SYSTEMS], [name for name in sys.modules if 'client' in name]]))"
     )
-    told = subprocess.check_output([sys.executable, "-S", "-c", code], cwd=Path(__file__).parents[3])
+    told = subprocess.check_output(["/usr/bin/python3", "-SB", "-c", code], cwd=Path(__file__).parents[3])
     assert json.loads(told) == [[len(load_system(name).keywords) for name in SYSTEMS], []]

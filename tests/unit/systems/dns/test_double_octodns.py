@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import pytest
-
-from tests.support.dns.cloudflare_double import Double
-
-
 from octodns.record import Record
 from octodns.zone import Zone
 from octodns_cloudflare import CloudflareProvider
+
+from tests.support.dns.cloudflare_double import Double
 
 RECORDS = {
     "": {"type": "A", "ttl": 300, "values": ["192.0.2.1", "192.0.2.2"]},
