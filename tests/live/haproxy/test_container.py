@@ -37,7 +37,7 @@ def podman(front) -> Iterator[list[str]]:
         program = shutil.which(front.config.haproxy) or ""
         libraries = [word for word in subprocess.check_output(["ldd", program], text=True).split() if word.startswith("/")]
         (home / "image" / "root").mkdir(parents=True)
-        subprocess.run(["cp", "-L", "--parents", program, *libraries, str(home / "image" / "root")], check=True)
+        subprocess.run(["cp", "-L", "--parents", program, "/etc/ld.so.cache", *libraries, str(home / "image" / "root")], check=True)
         (home / "image" / "Containerfile").write_text(CONTAINERFILE.format(program=program))
         built = subprocess.run(
             [*argv, "build", "-q", "-t", "haproxy", str(home / "image")], capture_output=True, text=True, timeout=PATIENCE

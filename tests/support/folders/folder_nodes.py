@@ -118,7 +118,7 @@ def write(database, mode):
 
 
 if __name__ == "__main__":
-    with closing(sqlite3.connect(f"{DATA}/app.db", 30)) as opened:
+    with closing(sqlite3.connect(f"{DATA}/app.db", timeout=30)) as opened:
         if sys.argv[1] != "check":
             write(opened, sys.argv[1])
         print(json.dumps(opened.execute("SELECT (SELECT * FROM pragma_integrity_check), sum(money), max(at) FROM account").fetchone()))

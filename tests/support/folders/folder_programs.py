@@ -18,7 +18,7 @@ def make_database(name):
 
 
 def run_sql(statement):
-    for (value,) in sqlite3.connect("app.db", 30, isolation_level=None).execute(statement):
+    for (value,) in sqlite3.connect("app.db", timeout=30, isolation_level=None).execute(statement):
         print(value)
 
 

@@ -70,7 +70,7 @@ setsid dockerd >/var/log/dockerd.log 2>&1 </dev/null &
 # Docker 20.10 makes a picture of a folder as Podman does; "build" wants a plugin of newer clients.
 IMAGE_SCRIPT = """engine=$1 image=$2 command=$3 program=$(readlink -f "$4"); shift 4
 rm -rf /root/image && mkdir -p /root/image/bin /root/image/tmp && cd /root/image
-cp -L --parents "$program" /etc/nsswitch.conf $(ldd "$program" /bin/sh 2>/dev/null | grep -o '/[^ ]* ' | sort -u) .
+cp -L --parents "$program" /etc/nsswitch.conf /etc/ld.so.cache $(ldd "$program" /bin/sh 2>/dev/null | grep -o '/[^ ]* ' | sort -u) .
 for name; do ln -s "$program" "bin/$name"; done
 echo "$image" >index.html
 tar -c . | $engine import --change 'ENV PATH=/bin' --change "CMD $command" - "$image"

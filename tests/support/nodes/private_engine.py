@@ -17,7 +17,7 @@ mkdir -p usr/{bin,sbin,lib,lib64} etc run var/lib/postgresql docker-entrypoint-i
 for name in bin sbin lib lib64; do ln -s "usr/$name" "$name"; done
 set -- /usr/bin/{bash,install,setpriv} /usr/lib/locale/C.utf8 /usr/share/zoneinfo/{UTC,Asia} "$programs" "$@"
 cp -a --parents "$@" .; chmod -R a+rX .
-for library in $(ldd /usr/bin/{bash,install,setpriv} "$programs"/* 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u)
+for library in /etc/ld.so.cache $(ldd /usr/bin/{bash,install,setpriv} "$programs"/* 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u)
 do install -D "$library" ".$library"; done
 cp /bin/busybox usr/bin; for name in $(busybox --list); do test -e "usr/bin/$name" || ln -s busybox "usr/bin/$name"; done
 install "$entrypoint" usr/bin/docker-entrypoint.sh
@@ -28,7 +28,7 @@ tar -c . | "$engine" import --change "ENV PATH=/usr/bin:$programs PGDATA=/var/li
 # It has only these programs and their libraries, so no shell.
 MAKE_BARE_IMAGE = """engine=$1 image=$2; shift 2
 root=$(mktemp -d); trap 'rm -r "$root"' EXIT; cd "$root"; chmod 755 .; mkdir -m 1777 tmp data
-for file in "$@" $(ldd "$@" 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u); do install -D "$file" ".$file"; done
+for file in "$@" /etc/ld.so.cache $(ldd "$@" 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u); do install -D "$file" ".$file"; done
 tar -c . | "$engine" import --change "ENV PATH=$(dirname "$@" | paste -sd:)" --change 'WORKDIR /data' - "$image"
 """
 

@@ -24,7 +24,7 @@ def back_up_database(directory: str, name: str, copy: str) -> None:
         os.chdir("/")
         # SQLite would wait for ever on a pipe that has the name of a journal.
         signal.alarm(BUSY_SECONDS + 2)
-        with closing(sqlite3.connect(f"file:/%{os.fsencode(name).hex('%')}?mode=ro", 0, uri=True)) as source:
+        with closing(sqlite3.connect(f"file:/%{os.fsencode(name).hex('%')}?mode=ro", timeout=0, uri=True)) as source:
             _begin_reading(source)
             signal.alarm(0)
             source.backup(target)
