@@ -1,6 +1,7 @@
 """Certificates that are renewed while the servers run."""
 
 import os
+import ssl
 from concurrent.futures import ThreadPoolExecutor
 
 import pymongo
@@ -22,7 +23,8 @@ def test_redis_takes_renewals_of_all_nodes_at_once_and_refuses_a_wrong_name(redi
     copy = redis.write("credentials/demo.redis.pem", own.read_text(), 0o600)
     redis.set_env({"osvc.l4.check_cert": str(copy)})
     redis.start(*redis.nodes)
-    client = redis_py.Redis(redis.addresses["n1"], redis.redis_port, ssl=True, ssl_ca_certs=ca, ssl_certfile=own)
+    tls = {"ssl": True, "ssl_ca_certs": ca, "ssl_certfile": own, "ssl_exclude_verify_flags": [ssl.VERIFY_X509_STRICT]}
+    client = redis_py.Redis(redis.addresses["n1"], redis.redis_port, **tls)
     connection = client.client_id()
 
     redis.certify("n2", "DNS:other.example.com")
