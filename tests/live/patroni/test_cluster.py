@@ -138,6 +138,20 @@ def test_etcd_with_certificates_of_its_own_drops_a_node_that_has_left(lab):
     wait_until("n3 is no member", removed, 60)
 
 
+def test_patroni_reaches_an_etcd_whose_ca_has_no_key_usage(lab):
+    """`openssl req -x509` makes such a CA. etcd accepts it, and Python by default does not."""
+    lab.nodes = ("n1",)
+    ca, own = lab.certify("n1", f"IP:127.0.0.1,IP:{lab.addresses['n1']}")
+    ca = lab.write("public.pem", ca.read_text().partition("END PRIVATE KEY-----\n")[2])
+    for file in (ca, own):
+        shutil.chown(file, "postgres")
+    lab.give("etcd", tls_cert=own, tls_key=own, tls_ca=ca)
+    lab.give("patroni", etcd_ca=ca, etcd_cert=own)
+    lab.start_etcd("n1")
+    lab.start("n1")
+    assert lab.sql("n1", "SELECT pg_is_in_recovery()") == "f"
+
+
 def test_a_drill_kills_the_leader_and_leaves_no_table(lab):
     """Its follower starts it again."""
     leader, replica = lab.begin("n1", "n2")

@@ -23,10 +23,12 @@ from osvc_ha.systems.patroni.config import LOG, SCRIPTS, YML, Config
 NODE = "/.node"
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 QUESTION = "import json, sys; print(json.dumps([sys.executable, [sys.prefix, sys.base_prefix], sys.path]))"
-# Patroni starts PostgreSQL through multiprocessing, which runs sys.executable and imports this file again.
+# Patroni starts PostgreSQL through multiprocessing, which runs sys.executable and imports this file again. ../startup explains the flag.
 PATRONI = """import sys
 sys.executable, sys.path[:] = {python!r}, {path!r}
 if __name__ == "__main__":
+    import ssl
+    ssl.VERIFY_X509_STRICT = 0
     from patroni.__main__ import main
     main()
 """

@@ -27,6 +27,7 @@ from .images import read_own_image
 from .members import ask
 from .store import first_contact
 
+STARTUP = Path(__file__).parents[1] / "startup"
 LOCK = "lock"
 LOCK_SECONDS = 10.0
 # PostgreSQL's errors quote what clients sent, so only its fatal ones count, without those that every start and stop brings.
@@ -96,9 +97,8 @@ def _launch(desired: Desired, step: Step, host: Host) -> None:
             if not os.path.isdir(config.socket_dir):
                 own_folder(Path(config.socket_dir), config.user)
             argv = ("env", "-C", str(config.file(HOME)), program(config), str(config.file(YML)))
-            start.launch(
-                argv, config.file(LOG), {**plain_environment(config.user), "HOME": str(config.file(HOME)), **variables}, config.user
-            )
+            own = {"HOME": str(config.file(HOME)), "PYTHONPATH": str(STARTUP)}
+            start.launch(argv, config.file(LOG), {**plain_environment(config.user), **own, **variables}, config.user)
     if not start.wait(lambda: isinstance(ask(desired, given, desired.local), Answer), after(config.ready_timeout, host), POLL):
         raise ApplyError(f"Patroni has not answered within {config.ready_timeout:g} s: {start.logs.last_words()}")
 
