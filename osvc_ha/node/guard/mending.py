@@ -139,6 +139,10 @@ class Mending:
             if service is None or service.is_ordered or (path, flag.at) in self._personal:
                 continue
             if not flag.is_hold and freezes.has_run_since(service, cluster, reports, flag.at):
+                here = service.instances.get(cluster.local)
+                # Agent 3 replaces the state with that of the unfreezing, and would forget a failed provision.
+                if here is None or here.state != "idle":
+                    continue
                 if not holds.is_from_creation(path, self._host):
                     self._personal.add((path, flag.at))
                     continue

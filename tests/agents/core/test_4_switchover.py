@@ -104,6 +104,7 @@ def test_retry_provisions_the_first_node_and_starts_no_second_copy(serving):
     serving.wait("the order", lambda: serving.machines.run("n2", ["om", path, "provision", "--wait"]).code == 0)
     serving.shell("n2", spelled("3", "service_set", "nodes=n1 n2", path=path))
     serving.wait("the instance on n1", lambda: "n1" in serving.cluster("n2").object(path).instances)
+    serving.wait("the guard has unfrozen it", lambda: not list_frozen(serving, path))
     serving.shell("n1", f"! {spelled('3', 'provision_standby', path=path)}; rm /var/moved")
     serving.wait("the failure", lambda: serving.cluster("n2").object(path).instances["n1"].state.endswith("failed"))
     commands = json.loads(serving.shell("n2", f"{OSVC_HA} retry {path} --format json"))["commands"]
