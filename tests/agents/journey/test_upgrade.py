@@ -27,8 +27,9 @@ def run(lab, line, node="n1"):
 
 def import_gitea(lab):
     begin(lab)
-    for line in (MOVE, SCHEDULE, BACKUP):
+    for line in (MOVE, SCHEDULE):
         run(lab, line)
+    lab.wait("a backup, which the scheduled one may keep out", lambda: attempt(lab, BACKUP, "n1").code == 0)
     lab.committed = []
 
 
