@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -70,6 +71,9 @@ def change_settings(settings: Settings, repository: str, credentials: Path | Non
 def back_up(project: str, lists: bool, verify: bool, keep: int | None, here: bool, turn: bool, form: str, **given: Any) -> None:
     """Do what the options ask for."""
     orders = Orders(STEP_SECONDS, shape.progress(), Host())
+    if not lists:
+        # Before anything is read, because the other run may store the settings.
+        await_other_run(project, given["seconds"], orders.say, orders.host)
     cluster = orders.read()
     stored = find_settings(project, orders.host)
     if lists and verify:
@@ -92,9 +96,26 @@ def back_up(project: str, lists: bool, verify: bool, keep: int | None, here: boo
     return shape.show(form, found, [*found["messages"], *(f"! {note}" for note in found["notes"])])
 
 
-def take_lock(project: str, host: Host) -> Any:
-    """Return the lock that a backup, a verification and a restore of a project take on this node."""
-    return host.lock(LOCKS / f"{project}.lock", 1.0)
+@contextmanager
+def take_lock(project: str, host: Host, seconds: float = 1.0) -> Iterator[None]:
+    """Hold the lock that a backup, a verification and a restore of a project take on this node. UnsafePlan while another has it."""
+    with ExitStack() as held:
+        try:
+            held.enter_context(host.lock(LOCKS / f"{project}.lock", seconds))
+        except ApplyError as error:
+            if isinstance(error.__cause__, OSError):
+                raise
+            raise UnsafePlan(f"another backup, verification or restore of {project} runs on this node; repeat this afterwards") from None
+        yield
+
+
+def await_other_run(project: str, seconds: float, say: Callable[[str], None], host: Host) -> None:
+    """Wait for whoever has the lock. A new schedule starts its first backup at once if its hours have begun."""
+    with suppress(UnsafePlan), take_lock(project, host, 0):
+        return
+    say(f"waiting for another backup, verification or restore of {project}")
+    with take_lock(project, host, seconds):
+        return
 
 
 def _tell_of_password(project: str) -> str:
