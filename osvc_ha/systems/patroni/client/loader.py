@@ -24,7 +24,7 @@ NODE = "/.node"
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 QUESTION = "import json, sys; print(json.dumps([sys.executable, [sys.prefix, sys.base_prefix], sys.path]))"
 # Patroni starts PostgreSQL through multiprocessing, which runs sys.executable and imports this file again.
-# As pid 1 it runs itself in a child, which only a fork lets keep these settings. ../startup explains the flag of ssl.
+# As pid 1 it runs itself in a child, which only a fork lets keep these settings. startup/ explains the flag of ssl.
 PATRONI = """import sys
 sys.executable, sys.path[:] = {python!r}, {path!r}
 if __name__ == "__main__":

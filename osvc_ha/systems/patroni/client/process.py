@@ -27,7 +27,7 @@ from .images import read_own_image
 from .members import ask
 from .store import first_contact
 
-STARTUP = Path(__file__).parents[1] / "startup"
+STARTUP = Path(__file__).with_name("startup")
 LOCK = "lock"
 LOCK_SECONDS = 10.0
 # PostgreSQL's errors quote what clients sent, so only its fatal ones count, without those that every start and stop brings.
