@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -23,7 +22,14 @@ class Nodes:
         self._processes: dict[str, int] = {}
         for node in NODES:
             self._boot(node)
-        threading.Thread(target=self._watch, daemon=True).start()
+        self._closed = threading.Event()
+        self._watcher = threading.Thread(target=self._watch, daemon=True)
+        self._watcher.start()
+
+    def close(self) -> None:
+        """Boot no more nodes, so that the lab can end."""
+        self._closed.set()
+        self._watcher.join()
 
     def locate_file(self, node: str, path: str) -> Path:
         return Path(f"/proc/{self._processes[node]}/root{path}")
@@ -68,10 +74,9 @@ class Nodes:
         self._processes[node] = process
 
     def _watch(self) -> None:
-        while True:
+        while not self._closed.wait(0.5):
             with self._lock:
                 for node in list(self._processes):
                     if not self._is_on(node) and not self._lab.order("machines.running", node):
                         self._rebooted.append(node)
                         self._boot(node)
-            time.sleep(0.5)

@@ -10,6 +10,7 @@ import signal
 import sys
 import time
 from collections.abc import Iterable
+from contextlib import closing
 from pathlib import Path
 
 from tests.soak.faults import MAKERS
@@ -105,8 +106,7 @@ def read_options() -> argparse.Namespace:
     return options
 
 
-def soak_lab(lab: HeldLab, options: argparse.Namespace) -> bool:
-    nodes = Nodes(lab)
+def soak_lab(lab: HeldLab, nodes: Nodes, options: argparse.Namespace) -> bool:
     if not tally_site.is_imported(lab):
         tally_site.import_project(lab, say)
     folder = TREE / "build" / "soak" / time.strftime("%Y%m%d-%H%M%S")
@@ -129,7 +129,8 @@ def main() -> int:
         if is_own:
             say(f"starting a lab in {lab.directory}")
             lab.start(*(("--agent", options.agent) if options.agent else ()))
-        has_held = soak_lab(lab, options)
+        with closing(Nodes(lab)) as nodes:
+            has_held = soak_lab(lab, nodes, options)
     except LabError as error:
         say(f"FAILED: {error}")
     except KeyboardInterrupt:
