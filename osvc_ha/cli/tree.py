@@ -29,6 +29,7 @@ TASKS = {
         "create": "Create Redis, MongoDB, PostgreSQL, the ingress, Traefik or DNS, with what it needs.",
         "import": "Turn a Compose project into services, move its data in, or replicate a folder.",
         "exec": "Run a command in a container, on whichever node it runs.",
+        "run": "Run a command in a new container like one of a project's, and remove that afterwards.",
         "update": "Deploy the changed Compose files or a new image, and take it back if it does not become healthy.",
         "rollback": "Return a project or a service to the version before its last update.",
         "unreplicate": "Turn a folder by snapshots into a plain directory on one node.",

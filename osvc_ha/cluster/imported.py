@@ -13,6 +13,8 @@ PARTS = "compose_parts"
 # In an application: STOP_FIRST keeps two versions from running at once.
 UPDATE = "osvc.update"
 STOP_FIRST = "stop-first"
+# A label of a container: how many words of its `command` belong to its entrypoint.
+ENTRYPOINT_WORDS = "osvc_ha.entrypoint_words"
 # In the service of a project's scheduled backups: whether they leave the cluster.
 OFF_SITE = "backup_off_site"
 MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS, DATA, OWNER, PARTS, OFF_SITE

@@ -10,7 +10,7 @@ import hashlib
 import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from ipaddress import IPv4Network
+from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
@@ -32,6 +32,8 @@ STORE = "store"
 NODE = "node"
 # Kind -> the last numbers of its addresses.
 NUMBERS = {ONE: range(2, 255), EVERYWHERE: range(2, 128), STORE: range(128, 192), NODE: range(1, 2)}
+# The last numbers of each node's addresses for one-off containers. The engine's own range ends before them.
+ONE_OFFS = range(224, 254)
 PREFIX_LENGTH = 20
 MOST_NODES = 15
 # The UDP port of the tunnels. A node passes on what it gets at one of the next MOST_NODES ports.
@@ -70,6 +72,11 @@ class Member(NamedTuple):
     mac: str = ""
     own_dns: bool = False
 
+    @property
+    def reach(self) -> tuple[tuple[str, ...], bool]:
+        """All that decides whom it reaches, and which names it knows."""
+        return tuple(sorted(self.networks)), self.own_dns
+
 
 class Table(NamedTuple):
     """Describes the networks of a project. nodes: in the order of their /24. internal: the networks without a route to the outside."""
@@ -100,6 +107,14 @@ class Table(NamedTuple):
         """Return the address at which a node's containers reach a member."""
         return str(self.subnet[member.number]) if member.kind == ONE else f"{self.find_prefix(node)}.{member.number}"
 
+    def list_one_off_addresses(self, member: Member, node: str) -> list[str]:
+        """Return a node's addresses for one-off containers like a member. The members with the same reach have the same share of them."""
+        if member.kind not in (ONE, EVERYWHERE):
+            return []
+        reaches = sorted({other.reach for other in self.members.values() if other.kind in (ONE, EVERYWHERE)})
+        prefix = self.find_prefix(node)
+        return [f"{prefix}.{number}" for number in ONE_OFFS[reaches.index(member.reach) :: len(reaches)]]
+
     def find_member(self, container: Joined, node: str) -> Member | None:
         """Return the member that has a container's address."""
         return next((member for member in self.members.values() if self.find_address(member, node) in container.options["--ip"]), None)
@@ -120,7 +135,12 @@ class Table(NamedTuple):
 
     def find_mac(self, member: Member) -> str:
         """Return the hardware address of a container that runs on one node. It moves along, so no caller has to ask for it again."""
-        return member.mac or f"02:42:{self.subnet[member.number].packed.hex(':')}"
+        return member.mac or derive_mac(str(self.subnet[member.number]))
+
+
+def derive_mac(address: str) -> str:
+    """Return the hardware address that each holder of an address has, so that no peer remembers a wrong one."""
+    return f"02:42:{IPv4Address(address).packed.hex(':')}"
 
 
 def name_device(path: str, suffix: str = "") -> str:

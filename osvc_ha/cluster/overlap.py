@@ -89,11 +89,12 @@ def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> tuple[li
         # Programs take the host name for their identity, for example in a lock, and both containers run at once.
         keys = {**keys, "hostname": ""}
     options += (f"--{option}={keys[key]}" for key, option in WITH_VALUE.items() if keys.get(key))
-    options += (f"--{key}" for key in SWITCHES if _is_true(keys.get(key, "")))
+    options += (f"--{key}" for key in SWITCHES if is_true(keys.get(key, "")))
     return options, [keys["image"], *shlex.split(keys.get("command", ""))]
 
 
-def _is_true(value: str) -> bool:
+def is_true(value: str) -> bool:
+    """Is this the value of a switch that is on?"""
     try:
         return truth(value)
     except Unfit:

@@ -128,10 +128,24 @@ class Engine:
 
     def run_detached(self, name: str, words: Sequence[str], variables: Mapping[str, str] | None = None) -> None:
         """Make a container and start it. words: the options, the image and the command. variables: these appear in no command line."""
+        self._make_container(f"start the container {name}", ["run", "--detach", f"--name={name}"], words, variables)
+
+    def create_container(self, name: str, words: Sequence[str], variables: Mapping[str, str] | None = None) -> None:
+        """Do the same without the start."""
+        self._make_container(f"make the container {name}", ["create", f"--name={name}"], words, variables)
+
+    def _make_container(self, what: str, first: Sequence[str], words: Sequence[str], variables: Mapping[str, str] | None) -> None:
         names = [f"--env={variable}" for variable in variables or ()]
-        argv = self._spell(["run", "--detach", f"--name={name}", *names, *words])
         environment = {**self.host.environ, **variables} if variables else None
-        self._check(f"start the container {name}", self.host.run(argv, self._seconds, env=environment))
+        self._check(what, self.host.run(self._spell([*first, *names, *words]), self._seconds, env=environment))
+
+    def spell_attached_start(self, name: str) -> tuple[str, ...]:
+        """Return the command that starts a container on its own standard streams, and ends with its exit code."""
+        return self._spell(["start", "--attach", "--interactive", name])
+
+    def spell_removal(self, name: str) -> tuple[str, ...]:
+        """Return the command that removes a container by force."""
+        return self._spell(["rm", "--force", "--volumes", name])
 
     def run_isolated(self, image: str, options: Sequence[str], argv: Sequence[str]) -> Completed:
         """Run a program of an image to its end, without a network. Its exit code is the caller's to judge."""

@@ -15,6 +15,7 @@ from osvc_ha.cluster.fencing import Duty
 from osvc_ha.host import Host
 from osvc_ha.machine import freezer, processes
 from osvc_ha.machine.daemon import end
+from osvc_ha.machine.one_offs import list_one_offs
 from osvc_ha.planner.errors import HaError
 
 TERM_SECONDS = 1.0
@@ -38,7 +39,7 @@ class Pauses:
     def pause(self, path: str, duty: Duty) -> None:
         """Pause what runs. This is repeated, because a start that has begun goes on, and the end of a snapshot may end the pause."""
         freezers = self._freezers.setdefault(path, set())
-        for pid in self._list_container_pids(duty):
+        for pid in self._list_container_pids(path, duty):
             if cgroup := freezer.locate_own_cgroup(pid, freezer.find_top(), self._host):
                 freezers.add(Path(cgroup, "cgroup.freeze"))
             else:
@@ -49,7 +50,7 @@ class Pauses:
 
     def resume(self, path: str, duty: Duty) -> None:
         """Let the containers go on."""
-        freezer.set_frozen({*self._freezers.pop(path, ()), *self._find_freezers(duty)}, False)
+        freezer.set_frozen({*self._freezers.pop(path, ()), *self._find_freezers(path, duty)}, False)
         if duty.directory is not None:
             self._host.remove(Path(duty.directory, FENCED_FILE))
 
@@ -57,7 +58,7 @@ class Pauses:
         """End the containers and the programs of a service. What is paused does not run again. ApplyError if one survives."""
         is_paused = self.is_paused(path, duty)
         self._mark(duty)
-        pids = [*self._list_container_pids(duty), *self._list_program_pids(duty)]
+        pids = [*self._list_container_pids(path, duty), *self._list_program_pids(duty)]
         pids += [pid for one in self._freezers.get(path, ()) for pid in freezer.list_pids(one)]
         # A paused process cannot handle a signal.
         gentle = () if is_paused else ((signal.SIGTERM, TERM_SECONDS),)
@@ -70,14 +71,15 @@ class Pauses:
             with suppress(HaError):
                 self._host.replace(Path(duty.directory, FENCED_FILE), "")
 
-    def _find_freezers(self, duty: Duty) -> set[Path]:
+    def _find_freezers(self, path: str, duty: Duty) -> set[Path]:
         top = freezer.find_top()
-        cgroups = (freezer.locate_own_cgroup(pid, top, self._host) for pid in self._list_container_pids(duty))
+        cgroups = (freezer.locate_own_cgroup(pid, top, self._host) for pid in self._list_container_pids(path, duty))
         return {Path(cgroup, "cgroup.freeze") for cgroup in cgroups if cgroup}
 
-    def _list_container_pids(self, duty: Duty) -> list[int]:
+    def _list_container_pids(self, path: str, duty: Duty) -> list[int]:
         """A container that a person has paused with the engine is left to that person."""
-        containers = (self._engine.find_container(engine, name) for engine, name in duty.containers)
+        one_offs = [(engine, name) for engine in dict(duty.containers) for name in list_one_offs(path, self._host)]
+        containers = (self._engine.find_container(engine, name) for engine, name in (*duty.containers, *one_offs))
         return [one.pid for one in containers if one and one.pid and self._host.alive(one.pid) and one.status != "paused"]
 
     def _list_program_pids(self, duty: Duty) -> list[int]:

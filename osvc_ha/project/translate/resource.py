@@ -15,7 +15,7 @@ from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
 from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, locate_hosts, name_network
-from osvc_ha.cluster.imported import STOP_FIRST, UPDATE
+from osvc_ha.cluster.imported import ENTRYPOINT_WORDS, STOP_FIRST, UPDATE
 from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
@@ -407,6 +407,8 @@ class Resource:
             program = "".join(entrypoint[:1])
             self._add_option("entrypoint", program, "entrypoint", self._secrets.is_filled_in(program))
         words = [*(entrypoint or ())[1:], *command]
+        if entrypoint and words:
+            self._add_option("label", f"{ENTRYPOINT_WORDS}={len(entrypoint) - 1}")
         self._refuse_unwritable("command", words)
         if self._secrets.hide_words(words) != words:
             self._keys.note("command", CHANGED, IN_CONFIG)

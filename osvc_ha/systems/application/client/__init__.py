@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from osvc_ha.agents import servers
+from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs import files as jobs
 from osvc_ha.agents.jobs.process import find_node_process
 from osvc_ha.cluster.conventions import HOSTS_FILES
@@ -18,6 +19,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import firewall, processes
 from osvc_ha.machine.accounts import account, own_folder
 from osvc_ha.machine.logs import Logs
+from osvc_ha.machine.one_offs import end_one_offs, list_one_offs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.application.config import (
@@ -178,8 +180,11 @@ def _watch(config: Config, step: Step, host: Host) -> None:
 
 
 def _stop(config: Config, step: Step, host: Host) -> None:
-    _end_watcher(config, host)
+    # In this order, no one-off container begins afterwards, and a stop that fails here is repeated.
     host.remove(config.file(STARTED))
+    if list_one_offs(config.path, host):
+        end_one_offs(config.path, open_engine(config.engine, host), host)
+    _end_watcher(config, host)
     host.remove(config.file(FENCED))
 
 

@@ -10,7 +10,7 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_network
 
-from osvc_ha.cluster.networks import MOST_NODES, NODE, ONE, PORT, Member, Table
+from osvc_ha.cluster.networks import EVERYWHERE, MOST_NODES, NODE, ONE, PORT, Member, Table
 
 from . import Closing, Desired
 from .servers import assign_resolvers, is_shut_in
@@ -102,10 +102,20 @@ class _Rules:
         self._addresses = {node: address for node, address in addresses.items() if (":" in address) == (self._ip == "ip6")}
         self._nodes = _spell_set(self._addresses.values())
         self._members = list(table.members.values())
+        models = {member.reach: member for member in self._members if member.kind in (ONE, EVERYWHERE)}
+        self._one_offs = {
+            reach: [address for node in table.nodes for address in table.list_one_off_addresses(member, node)]
+            for reach, member in models.items()
+        }
 
     def _spell(self, members: Iterable[Member], *more: str) -> str:
+        """The one-off containers of a member have its rights."""
         table = self._table
-        return _spell_set((*(table.find_address(member, node) for member in members for node in table.nodes), *more))
+        addresses = list(more)
+        for member in members:
+            addresses += (table.find_address(member, node) for node in table.nodes)
+            addresses += self._one_offs.get(member.reach, ()) if member.kind in (ONE, EVERYWHERE) else ()
+        return _spell_set(addresses)
 
     def _list_peers(self, *networks: str) -> list[Member]:
         return [member for member in self._members if member.networks.keys() & {*networks}]
