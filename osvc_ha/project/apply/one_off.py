@@ -156,8 +156,9 @@ class OneOff:
             if was_started and not self._is_started():
                 raise UnsafePlan(f"{self._service.path} has stopped on {self._cluster.local} meanwhile; repeat this command")
             code = 128 + self._signals[0] if self._signals else self._attend_container()
-        if code and was_started and not self._is_started():
-            raise ApplyError(f"{self._service.path} has stopped on {self._cluster.local}, and that has ended the command; repeat it")
+        # A program that is told to stop may end with 0, although its work is not done.
+        if was_started and not self._is_started():
+            raise ApplyError(f"{self._service.path} has stopped on {self._cluster.local} during the command; check its work, or repeat it")
         return code
 
     def _is_started(self) -> bool:
