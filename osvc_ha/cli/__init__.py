@@ -3,8 +3,11 @@
 import os
 import sys
 
+from osvc_ha import PROGRAM
+
 # More objects than the imports of one system make.
 OBJECTS = 100_000
+HOSTS = "OSVC_HA_HOST"
 
 
 def main() -> None:
@@ -12,6 +15,13 @@ def main() -> None:
     words = sys.argv[1:]
     # Agent 3 names the resource to a check, and the service to a trigger. The drivers of agent 2.1 have asked the node process already.
     is_for_agent = "OPENSVC_RID" in os.environ or "OPENSVC_SVCPATH" in os.environ
+    # No program that this one starts may follow the variable again.
+    hosts = os.environ.pop(HOSTS, "")
+    # Agents, hooks and other nodes call the program by that path, and mean this node.
+    if is_for_agent or sys.argv[0] == PROGRAM:
+        hosts = ""
+    if hosts or (words and words[0].partition("=")[0] == "--host"):
+        return _run_anywhere(words, hosts)
     if words[:1] in (["resource"], ["prepare"]) and is_for_agent and "--driver" not in words:
         from osvc_ha.agents.jobs.calls import call_node, print_line
 
@@ -19,7 +29,23 @@ def main() -> None:
         if code is not None:
             # Python's orderly end would be a tenth of this command's cost, and all output is written.
             os._exit(code)
-    _run_here(words)
+    return _run_here(words)
+
+
+def _run_anywhere(words: list[str], variable: str) -> None:
+    """Run a command on one of the hosts that the option or the variable names, unless it belongs here."""
+    from osvc_ha.cli import remote_words, tree
+
+    def dispatch() -> int | None:
+        hosts, command = remote_words.split_hosts(words, variable)
+        if not hosts:
+            _run_here(command)
+            return None
+        from osvc_ha.cli import remote
+
+        return remote.run_on_node(hosts, command)
+
+    tree.run(words, dispatch)
 
 
 def _run_here(words: list[str]) -> None:
@@ -50,4 +76,8 @@ def _run_here(words: list[str]) -> None:
             sys.exit(driver.run(words[1], "status"))
     from osvc_ha.cli import tree
 
+    if words[:1] == ["sent"]:
+        from osvc_ha.cli import sent
+
+        return tree.run(words, lambda: sent.serve_sender(words))
     return tree.run(words)

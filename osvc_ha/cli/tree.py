@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import click
 
@@ -134,16 +134,32 @@ def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None:
         ctx.exit()
 
 
+def _refuse_host(_: click.Context, __: click.Parameter, hosts: str | None) -> None:
+    """cli/__init__.py has taken the first --host. With a second one, the command must not run on this machine."""
+    if hosts is not None:
+        raise click.UsageError("--host is given once, as the first word; put commas between its hosts")
+
+
 @click.group(cls=Lazy, epilog=EPILOG, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.option("--version", is_flag=True, is_eager=True, expose_value=False, callback=_show_version, help="Show the version and exit.")
+@click.option(
+    "--host",
+    metavar="HOST,...",
+    expose_value=False,
+    callback=_refuse_host,
+    help="Run the command by ssh, on one of these nodes that answers (docs/remote.md). Default: OSVC_HA_HOST.",
+)
 def group() -> None:
     """Keep Redis, HAProxy and other stateful services in line with OpenSVC's placement."""
 
 
-def run(words: Sequence[str]) -> None:
-    """Run a command, and exit. An error is one line (or one JSON object) and an exit code, never a traceback."""
+def run(words: Sequence[str], instead: Callable[[], int | None] | None = None) -> None:
+    """Run a command, and exit. An error is one line (or one JSON object) and an exit code, never a traceback.
+
+    instead: runs a command line that is not parsed here, and returns its exit code.
+    """
     try:
-        code = group(words, prog_name="osvc-ha", standalone_mode=False)
+        code = instead() if instead else group(words, prog_name="osvc-ha", standalone_mode=False)
         # A handler that the kernel starts has no standard streams.
         if sys.stdout is not None:
             sys.stdout.flush()

@@ -14,6 +14,8 @@ OPTIONS = ("-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ServerAliveIn
 KEYS = ("opensvc", "id_ed25519", "id_ecdsa", "id_rsa")
 # The exit code of ssh itself.
 SSH_FAILED = 255
+# Several hosts are asked at once, so ssh may ask nothing. What a person's config adds for a shell would get in a command's way.
+LOGIN_OPTIONS = ("BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=5", "RemoteCommand=none", "ClearAllForwardings=yes")
 
 
 def find_key_options() -> tuple[str, ...]:
@@ -32,6 +34,12 @@ def ssh_to(node: str, *options: str) -> tuple[str, ...]:
 def spell_command(node: str, argv: Sequence[str], *options: str) -> list[str]:
     """Return the command line that runs a program on another node. Each word arrives as it is."""
     return [*ssh_to(node, *options), shlex.join(argv)]
+
+
+def spell_login(destination: str, argv: Sequence[str], *options: str) -> list[str]:
+    """Return the command line that runs a program on a node from a person's own machine, with the keys of that person's config."""
+    fixed = (word for option in LOGIN_OPTIONS for word in ("-o", option))
+    return ["ssh", *fixed, *options, "--", destination, shlex.join(argv)]
 
 
 def spell_remote_shell() -> str:

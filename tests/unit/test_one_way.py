@@ -201,7 +201,7 @@ def test_only_streams_take_a_line_of_ssh_in_place_of_a_request() -> None:
 
     mechanism = {"machine/ssh.py", "machine/peers.py", "machine/dialogues.py"}
     data = {"admin/operations/file_copies.py", "project/backup/restic.py", "systems/folder/client/snapshots/stream.py"}
-    terminals = {"cli/executing.py", "cli/projects.py", "plugins/terminal/targets.py"}
+    terminals = {"cli/executing.py", "cli/projects.py", "cli/remote.py", "plugins/terminal/targets.py"}
     any_release = {"systems/folder/client/link.py", "admin/operations/dependencies.py", "machine/engine/client.py", "admin/doctor/node.py"}
     assert find_files(takes_line) == {*mechanism, *data, *terminals, *any_release, "cli/recover.py"}
 
