@@ -105,7 +105,8 @@ def test_only_its_client_calls_the_container_engine() -> None:
 def test_no_check_no_start_and_no_node_process_loads_dockers_sdk() -> None:
     """Its import would slow down each failover, and stay in the memory of each node."""
     users = find_files(imports_any("Docker", "open_engine_for_command"))
-    assert {name for name in users if not name.startswith("project/")} == {"agents/engines.py", "admin/operations/images.py"}
+    of_commands = {"agents/engines.py", "admin/operations/images.py", "machine/engine/blocking.py"}
+    assert {name for name in users if not name.startswith("project/")} == of_commands
 
 
 @pytest.mark.parametrize(
@@ -154,6 +155,7 @@ SHELL_SCRIPTS = {
     "admin/install/places.py": "reads the defaults of agent 2.1, which are a script",
     "agents/om_calls.py": "starts the daemon with none of our pipes",
     "machine/daemon.py": "restarts a process that was killed, in a fraction of Python's memory",
+    "project/apply/one_off.py": "removes a container when our process is killed",
     "machine/freezer.py": "ends a pause when our process is killed, and is ready at once",
     "machine/confinement.py": "mounts before rsync starts, also for a folder's copies to a node of another release",
     "machine/engine/client.py": "joins two streams, also for an image's copy to a node of another release",
@@ -201,7 +203,7 @@ def test_only_streams_take_a_line_of_ssh_in_place_of_a_request() -> None:
 
     mechanism = {"machine/ssh.py", "machine/peers.py", "machine/dialogues.py"}
     data = {"admin/operations/file_copies.py", "project/backup/restic.py", "systems/folder/client/snapshots/stream.py"}
-    terminals = {"cli/executing.py", "cli/projects.py", "cli/remote.py", "plugins/terminal/targets.py"}
+    terminals = {"cli/executing.py", "cli/run.py", "cli/projects.py", "cli/remote.py", "plugins/terminal/targets.py"}
     any_release = {"systems/folder/client/link.py", "admin/operations/dependencies.py", "machine/engine/client.py", "admin/doctor/node.py"}
     assert find_files(takes_line) == {*mechanism, *data, *terminals, *any_release, "cli/recover.py"}
 

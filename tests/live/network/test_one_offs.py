@@ -49,6 +49,7 @@ def await_line(lab, name, line):
 
 
 def test_it_has_stdin_the_variables_and_an_exit_code(lab):
+    """A variable without a value is the caller's, and no container is left."""
     script = shlex.quote("read line; echo $line $WHO $MORE $(busybox id -u); exit 7")
     assert lab.sh("n1", f"echo fed | MORE=given {RUN} -e MORE -u 77 shop edge sh -c {script}; echo $?; {LIST}") == "fed edge given 77\n7"
 
@@ -63,6 +64,7 @@ def test_it_reaches_the_peers_of_its_container_and_no_others(lab, container, pee
 
 
 def test_it_ends_with_its_client_and_leaves_the_others(lab):
+    """SIGKILL too, which only the guard notices."""
     killed, ended = begin(lab, "killed"), begin(lab, "ended")
     lab.sh("n1", f"kill -KILL {killed}")
     wait_until("the removal", lambda: len(lab.sh("n1", LIST).split()) == 1, 60, 0.2)
@@ -77,6 +79,7 @@ def test_it_ends_when_nobody_reads_it(lab):
 
 
 def test_it_is_gone_when_the_service_has_stopped(lab):
+    """The folder leaves right after that stop, so it waits for the removal."""
     lab.sh("n1", "touch /run/osvc_ha/applications/shop.edge/started")
     begin(lab, "stopped")
     stop = f"{OSVC_HA} resource application stop --service shop/svc/edge --set engine=docker {SNAPSHOT}"

@@ -79,6 +79,7 @@ def assert_refused(record, engine, *lines):
 
 
 def test_nothing_starts_until_the_unlock_and_then_the_same_containers_do(record, engine):
+    """They keep their files, aliases and addresses. Builds, pulls and our own reading go on meanwhile."""
     must(record, "up -d")
     must(record, "exec web busybox touch /anonymous/kept /tmp/kept")
     must(record, "stop")
@@ -105,6 +106,7 @@ def test_nothing_starts_until_the_unlock_and_then_the_same_containers_do(record,
 
 
 def test_neither_a_prune_nor_a_down_lifts_the_lock(record, engine):
+    """Both remove the old containers, so `up` would make new ones on the old volumes."""
     must(record, "create")
     lock_directory(record, "shop", Host())
     engine.must("system", "prune", "--force")
@@ -115,6 +117,7 @@ def test_neither_a_prune_nor_a_down_lifts_the_lock(record, engine):
 
 
 def test_a_network_with_a_running_container_stays_and_is_named(record, engine):
+    """That container goes on, and the old one beside it still does not start."""
     must(record, "create")
     engine.must("run", "--detach", "--name=other", "--network=shop_back", "--stop-signal=SIGKILL", IMAGE, "busybox", "sleep", "600")
     lock_directory(record, "shop", Host())
@@ -124,6 +127,7 @@ def test_a_network_with_a_running_container_stays_and_is_named(record, engine):
 
 
 def test_a_lock_that_was_cut_off_can_be_undone(record, engine, monkeypatch):
+    """It has removed a network, and has not made its placeholder."""
     must(record, "create")
     remove = Blocking.remove_network
 

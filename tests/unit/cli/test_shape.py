@@ -30,8 +30,8 @@ SYNONYMS = {
     "--json",
 }
 # Their output is a file for another program. The node process prints no result, and each follower's log has its own format.
-# The output of `exec` is its command's.
-NO_JSON = {"completion", "man", "node", "exec"}
+# The output of `exec` and `run` is their command's.
+NO_JSON = {"completion", "man", "node", "exec", "run"}
 
 
 def shown(command=group, path=()):

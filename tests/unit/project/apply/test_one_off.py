@@ -37,17 +37,20 @@ def read_keys(fields):
     ],
 )
 def test_command_and_entrypoint_are_replaced_as_by_compose(wishes, entrypoint, words):
+    """A command keeps all words of the entrypoint, and a new entrypoint drops the container's command."""
     made = spell_one_off(read_keys(WEB), {}, {}, wishes)
     assert (options_in(made.options)["--entrypoint"][-1], made.command) == (entrypoint, ["shop:1", *words])
 
 
 def test_an_earlier_import_does_not_guess_where_its_entrypoint_ends():
+    """A guess would run another program."""
     keys = {"image": "shop:1", "name": "shop.web", "run_args": "--entrypoint=python", "command": "manage.py runserver"}
     with pytest.raises(ConfigError, match="add --entrypoint"):
         spell_one_off(keys, {}, {}, Wishes(["migrate"]))
 
 
 def test_it_gets_no_client_and_shows_no_secret():
+    """It has no port, route or health check, and only harmless variables are in its options."""
     made = spell_one_off(read_keys(WEB), {}, {"TOKEN": "hidden", "KEY": "old"}, Wishes(variables={"KEY": "hidden\ntoo", "PATH": "/app"}))
     options = options_in(made.options)
     assert not options.keys() & {"--publish", "--ip", "--mac-address", "--health-cmd", "--health-interval"}
@@ -58,6 +61,7 @@ def test_it_gets_no_client_and_shows_no_secret():
 
 
 def test_containers_in_other_networks_share_no_address():
+    """The address decides whom a one-off container reaches."""
     table = convert_resolved({"a": {}, "b": {}, "c": {"networks": {"back": None}}}).network.table
     a, b, c = (table.list_one_off_addresses(table.members[name], "n2") for name in "abc")
     assert a == b
@@ -65,6 +69,7 @@ def test_containers_in_other_networks_share_no_address():
 
 
 def test_it_runs_where_the_folder_is_active_or_not_at_all():
+    """A stopped service without a folder may have it on this node."""
     result = convert_resolved({"web": {"volumes": [bind("data")]}, "api": {}}, replicate=("copies",))
     cluster = replace(cluster_with(result), local="n2")
     web = cluster.object("shop/svc/web")
@@ -77,6 +82,7 @@ def test_it_runs_where_the_folder_is_active_or_not_at_all():
 
 
 def test_a_request_is_taken_once(tmp_path, monkeypatch):
+    """Only root reads it meanwhile."""
     monkeypatch.setattr(one_off, "FOLDER", tmp_path)
     ticket = one_off.leave_request(Host(), one_off.Request("shop/svc/web", "shop.web", Wishes(variables={"A": "b"}), "n2"))
     assert (tmp_path / "requests" / ticket).stat().st_mode & 0o077 == 0

@@ -48,10 +48,12 @@ def list_keys(text, **choices):
 
 
 def test_an_ordinary_project_is_not_refused():
+    """Its refused keys have no effect, or were left out on request."""
     assert list_keys(ORDINARY, without=("mail",)) == []
 
 
 def test_the_advised_options_accept_each_change():
+    """`services.web` covers its own keys, and none of `services.webs`."""
     result = convert({"db": {**DB, "ports": ["5432:5432"]}, "web": {"scale": 3, "external_links": ["other"]}, "webs": {"scale": 2}}, **AUTO)
     with pytest.raises(UnsafePlan, match="--keep db") as refusal:
         refuse_changes(result, ())
@@ -64,6 +66,7 @@ def test_the_advised_options_accept_each_change():
 
 
 def test_a_backup_container_sees_current_data_or_is_refused():
+    """The refusal names the option that keeps it beside the data."""
     services = {"app": APP, "backup": {"volumes": ["./data:/volumes/data:ro", "./archive:/archive", SOCKET]}}
     assert list_keys(services) == []
     with pytest.raises(UnsafePlan, match="current data of app.*`--together app,backup`"):
@@ -73,12 +76,14 @@ def test_a_backup_container_sees_current_data_or_is_refused():
 
 @pytest.mark.parametrize("mount", ["./db:/db:ro", ".:/project:ro"])
 def test_a_backup_of_a_stores_files_never_reads_old_ones_in_silence(mount):
+    """The store stays a container beside it, or the import refuses."""
     result = convert({"db": DB, "backup": {"volumes": [mount]}}, **AUTO)
     is_beside = any({"db", "backup"} == {one.name for one in group.containers} for group in result.groups)
     assert is_beside or [change.key for change in list_changes(result)] == ["services.backup.volumes.0.data"]
 
 
 def test_a_backup_of_the_engines_volumes_is_refused():
+    """Those volumes grow old only if their data is replicated."""
     text = """
 services:
   app: {image: shop, volumes: ["data:/data"]}
@@ -91,6 +96,7 @@ volumes: {data: {}}
 
 
 def test_a_container_that_commands_others_by_the_socket_has_to_find_them():
+    """They may run on another node, and have new names."""
     assert list_keys({"db": DB, "cron": {"volumes": [SOCKET]}}) == ["services.cron.volumes.0.socket"]
     backup = {"volumes": ["./data:/data:ro", SOCKET], "command": "docker stop shop-app-1"}
     [change] = list_changes(convert({"app": APP, "backup": backup}, **AUTO))
@@ -98,6 +104,7 @@ def test_a_container_that_commands_others_by_the_socket_has_to_find_them():
 
 
 def test_a_network_that_others_share_or_that_a_setting_names_is_refused():
+    """Other projects lose the first, and the containers get other addresses."""
     text = """
 services:
   web: {image: shop, networks: [edge, back], environment: {TRUSTED: 10.77.0.0/24}}
