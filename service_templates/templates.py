@@ -72,9 +72,9 @@ verify_dir = /var/tmp"""
 FILES_VALUES = """\
 # Where backups are saved. A purge leaves them.
 backup_dir = /var/backups/osvc_ha
-# How many stay there.
+# How many of the last backups stay, and for how many days and weeks the newest one does.
 backup_keep = 7
-# A program that copies a backup off the node. It gets the file as its last argument.
+# A program that copies a backup off the node. It gets the plain file as its last argument.
 backup_command ="""
 # Before the member at each start, and after it when the service is unprovisioned. No resource that an agent provisions: agent 3 would then
 # start every instance, stop it and start it again. It has no status of its own.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 from collections.abc import Mapping
 from typing import Any
@@ -11,12 +12,14 @@ import click
 from osvc_ha.cli import project_restore
 from osvc_ha.cli.projects import or_of_project
 from osvc_ha.cli.verbs import MEANT_FOR, refuse_wrong_node, restart_instances, show
+from osvc_ha.host import Host
 from osvc_ha.machine.deadline import TimedHost
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.backups.repository import provide_file
 from osvc_ha.plugins.operations import PART, Action, Result, offering
 from osvc_ha.plugins.target import Target
 from osvc_ha.plugins.terminal import shape, targets
-from osvc_ha.plugins.terminal.targets import of_service
+from osvc_ha.plugins.terminal.targets import UPLOAD, Command, of_service
 
 DAY = 86400
 RESTART_SECONDS = 180
@@ -32,6 +35,20 @@ def with_actions(command: click.Command) -> click.Command:
     return command
 
 
+def with_plain_file(function: Command) -> Command:
+    """Let FILE be a backup in a repository. The systems, and other nodes, get a plain copy that lasts as long as the command."""
+
+    @functools.wraps(function)
+    def command(**given: Any) -> None:
+        if given[UPLOAD] is None or given["forwarded"] is not None:
+            return function(**given)
+        with provide_file(given[UPLOAD], Host()) as file:
+            click.get_current_context().params[UPLOAD] = file
+            return function(**{**given, UPLOAD: file})
+
+    return command
+
+
 @with_actions
 @click.command()
 @HERE
@@ -40,9 +57,10 @@ def with_actions(command: click.Command) -> click.Command:
 @project_restore.add_options
 @shape.confirmed
 @or_of_project(project_restore.restore, project_restore.OWN, project_restore.SHARED)
+@with_plain_file
 @of_service(PART)
 def restore(target: Target, here: bool, meant_for: str, seconds: int, yes: bool, form: str, **given: Any) -> None:
-    """Replace the data of SERVICE with a backup. FILE is a file on this node.
+    """Replace the data of SERVICE with a backup. FILE is on this node: a file, or a path from `osvc-ha backup SERVICE --list`.
 
     SERVICE may be a project: also one that is removed, or of another cluster. What it replaces is kept.
 

@@ -49,9 +49,9 @@ class Request(NamedTuple):
 @click.option("--list", "lists", is_flag=True, help="Show the backups of all nodes, the newest last.")
 @click.option("--verify", is_flag=True, help="Restore the newest backup into a scratch server, read all of it, and remove that.")
 @click.option("--cold", is_flag=True, help="Pack this node's data files, while its instance is stopped. That needs no other node.")
-@click.option("--to", type=FOLDER, help=f"The directory of the files. Default: the service's backup_dir, else {Storage().folder}.")
-@click.option("--keep", type=click.IntRange(1), help=f"How many stay there. Default: its backup_keep, else {Storage().keep}.")
-@click.option("--command", help="A shell command that gets the file as its last argument. Default: its backup_command.")
+@click.option("--to", type=FOLDER, help=f"The directory of the backups. Default: the service's backup_dir, else {Storage().folder}.")
+@click.option("--keep", type=click.IntRange(1), help=f"How many backups, days and weeks stay. Default: backup_keep, else {Storage().keep}.")
+@click.option("--command", help="A shell command that gets the plain file as its last argument. Default: its backup_command.")
 @click.option("--scratch", type=FOLDER, help=f"The directory in which --verify restores. Default: {scratch.PARENT}.")
 @shape.within(backups.SECONDS, "The time limit.", click.IntRange(1, 1_000_000))
 @click.option("--here", is_flag=True, help="For a schedule on every node: ask no other node, and do nothing when it is another's turn.")
@@ -134,10 +134,13 @@ def _list(target: Target, request: Request) -> Document:
     errors: list[HaError] = []
     for node in living:
         try:
-            for row in _ask(target, node, "list", request._replace(seconds=int(STEP_SECONDS)))["backups"]:
-                rows.setdefault(row["backup"], row)
+            found = _ask(target, node, "list", request._replace(seconds=int(STEP_SECONDS)))
         except HaError as error:
             errors.append(error)
+            continue
+        for row in found["backups"]:
+            rows.setdefault(row["backup"], row)
+        notes += (f"{node}: {note}" for note in found["notes"])
     if errors and len(errors) == len(living):
         raise errors[0]
     return {"backups": sorted(rows.values(), key=lambda row: row["time"]), "notes": [*notes, *map(str, errors)]}
@@ -178,16 +181,22 @@ def _do_task(target: Target, task: Task, request: Request) -> Document:
 def _take_here(target: Target, request: Request) -> Document:
     asked = _asked(target)
     take = backup_of(asked.system.name).take
-    node, name = backups.take_here(asked, lambda: take(asked.config, asked.cluster, _storage(asked, request), asked.host), request.seconds)
-    return {"node": node, "backup": name}
+    notes: list[str] = []
+
+    def work() -> str:
+        return take(asked.config, asked.cluster, _storage(asked, request)._replace(tell=notes.append), asked.host)
+
+    node, name = backups.take_here(asked, work, request.seconds)
+    return {"node": node, "backup": name, "notes": notes}
 
 
 def _list_here(target: Target, request: Request) -> Document:
     asked = _asked(target)
-    saved = backup_of(asked.system.name).saved(asked.config, _storage(asked, request), asked.host)
+    notes: list[str] = []
+    saved = backup_of(asked.system.name).saved(asked.config, _storage(asked, request)._replace(tell=notes.append), asked.host)
     return {
         "backups": [{"node": asked.cluster.local, "backup": other.name, "time": other.time, "bytes": other.size} for other in saved],
-        "notes": [],
+        "notes": notes,
     }
 
 

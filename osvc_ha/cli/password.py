@@ -12,23 +12,26 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
+from osvc_ha.plugins.backups.password import provide_password
 from osvc_ha.plugins.terminal import options, shape
 
 
 @click.command()
 @shape.service
+@click.option("--backups", is_flag=True, help="Show the password of its backups. All stores of a cluster have the same one.")
 @click.option("--write", "task", flag_value="write", hidden=True)
 @click.option("--forget", "task", flag_value="forget", hidden=True)
 @click.option("--open", "allowed", type=bool, default=False, hidden=True)
 @shape.forwarded
 @shape.via
 @shape.output
-def command(service: str, task: str, allowed: bool, forwarded: int | None, via: str, form: str) -> None:
+def command(service: str, backups: bool, task: str, allowed: bool, forwarded: int | None, via: str, form: str) -> None:
     """Show the password of SERVICE. For the name of a project, that is the password of its backups.
 
     \b
     osvc-ha password prod/svc/redis
     REDISCLI_AUTH=$(osvc-ha password prod/svc/redis) redis-cli -h n1 ping
+    osvc-ha password prod/svc/redis --backups
 
     The templates redis.conf, mongodb.conf, etcd.conf and postgres-patroni.conf generate it before the first start.
     The agents store it encrypted, as prod/sec/redis-osvc-ha. The templates call --write and --forget to manage
@@ -47,7 +50,7 @@ def command(service: str, task: str, allowed: bool, forwarded: int | None, via: 
         if options.Source(None, "", host).read().is_last(path):
             service_login.release(path, host)
     else:
-        password = _find_backup_password(service, host) or _shown(path, via, host)
+        password = _find_backup_password(service, host) or (provide_password(host) if backups else _shown(path, via, host))
         click.echo(json.dumps({"password": password}) if form == "json" else password, file=unfiltered_stdout())
 
 

@@ -24,7 +24,8 @@ def test_values_of_a_running_service_take_effect(serving):
         serving.shell(node, f"om {REDIS} {local} run --rid task#backup")
     assert sum("prod.redis-000001" in serving.shell(node, "ls /run") for node in serving.names) == 1
     said = [serving.shell(node, f"om {REDIS} {local} run --rid task#verify 2>&1") for node in serving.names]
-    assert sum(" restores: " in one for one in said) == 1, said
+    assert sum(".restic/" in one and " restores: " in one for one in said) == 1, said
+    assert len({serving.shell(node, f"{OSVC_HA} password {REDIS} --backups") for node in serving.names}) == 1
     serving.shell("n2", f"om {REDIS} {local} restart --rid app#2follow")
     healthy = f'osvc_ha_members_healthy{{path="{REDIS}",system="redis"}} 3'
     serving.wait("metrics", lambda: healthy in serving.shell("n2", "cat /run/exporter/*.prom; true"))

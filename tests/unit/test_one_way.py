@@ -149,7 +149,7 @@ SHELL_SCRIPTS = {
     "systems/patroni/client/images.py": "runs in the store's image",
     "systems/patroni/client/reloading.py": "runs in the store's image",
     "systems/patroni/client/single_user.py": "runs in the store's image",
-    "plugins/backups/files.py": "runs the user's backup_command",
+    "plugins/backups/series.py": "runs the user's backup_command",
     "admin/doctor/fixing.py": "runs the very line that it has shown",
     "cli/recover.py": "runs the very line that it has shown",
     "admin/install/places.py": "reads the defaults of agent 2.1, which are a script",

@@ -1,9 +1,7 @@
-"""Backups that are one file each: their names, how many are kept, and the command that takes one off the node."""
+"""Backups that are one file each: how a system offers them, and the packed files of a stopped instance."""
 
 from __future__ import annotations
 
-import os
-import re
 import stat
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -20,8 +18,8 @@ from osvc_ha.planner.secrecy import embedded
 from osvc_ha.planner.types import System, Verb
 
 from .kinds import SECONDS, Backup, Saved, Storage
-
-TIME = "%Y%m%dT%H%M%S"
+from .repository import provide_file
+from .series import TIME, Series, write_whole
 
 
 def by_look(system: System[Any, Any, Any], choose: Callable[[Any, Any], str]) -> Callable[[Any, Cluster, Host], str]:
@@ -49,25 +47,17 @@ def in_files(
     def take(config: Any, cluster: Cluster, storage: Storage, host: Host) -> str:
         note(*embedded(storage.command))
         wanted = system.desired(config, cluster, Verb.START)
-        name = short_name(config.path)
-        to = storage.folder
-        durable.make_folders(to, 0o700)
-        with host.lock(to / f".{name}.lock", 1.0):
-            older = _list_numbered(to, name, suffix, host)
-            file = to / f"{name}-{max(older, default=0) + 1:06}-{datetime.now(UTC):{TIME}}Z.{suffix}"
-            _write_whole(to / f".{name}.part", file, lambda part: save(wanted, part, host))
-            for number in sorted(older, reverse=True)[storage.keep - 1 :]:
-                older[number].unlink()
-            done = host.run(["sh", "-c", f'{storage.command} "$1"', "sh", str(file)], SECONDS) if storage.command.strip() else None
-        if done and done.code:
-            raise ApplyError(f"{file} is saved, but --command has failed: {done.words}")
-        return str(file)
+        series = Series(storage, config.path, suffix, host)
+        return series.take_backup(lambda part: save(wanted, part, host))
 
     def saved(config: Any, storage: Storage, host: Host) -> list[Saved]:
-        files = (file for _, file in sorted(_list_numbered(storage.folder, short_name(config.path), suffix, host).items()))
-        return [Saved(str(path), datetime.strptime(path.stem[-16:], f"{TIME}%z").timestamp(), path.stat().st_size) for path in files]
+        return Series(storage, config.path, suffix, host).list_backups()
 
-    return Backup(source, take, saved, lambda config, name, folder, host: verify(config, Path(name), folder, host))
+    def verify_named(config: Any, name: str, folder: Path, host: Host) -> str:
+        with provide_file(Path(name), host) as file:
+            return verify(config, file, folder, host)
+
+    return Backup(source, take, saved, verify_named)
 
 
 def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
@@ -94,7 +84,7 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
     durable.make_folders(to, 0o700)
     file = to / f"{name}-cold-{datetime.now(UTC):{TIME}}Z.tar"
     with host.lock(to / f".{name}.lock", 1.0):
-        _write_whole(to / f".{name}.part", file, pack)
+        write_whole(to / f".{name}.part", file, pack)
     return file
 
 
@@ -102,24 +92,3 @@ def _refuse_links(folder: Path) -> None:
     for entry, facts in untrusted.walk_entries(folder):
         if stat.S_ISLNK(facts.st_mode):
             raise UnsafePlan(f"{folder}: {entry!r} is a symbolic link, which a container may have made; put its target in its place")
-
-
-def _list_numbered(folder: Path, name: str, suffix: str, host: Host) -> dict[int, Path]:
-    """Map each backup's number to its file. After a jump of the clock, their times would not say which is the oldest."""
-    found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", other) for other in host.names(folder))
-    return {int(match[1]): folder / match[0] for match in found if match}
-
-
-def _write_whole(part: Path, file: Path, write: Callable[[Path], None]) -> None:
-    """Write a file, and give it its name when all of it is on disk."""
-    try:
-        part.unlink(missing_ok=True)
-        part.touch(0o600, exist_ok=False)
-        write(part)
-        with open(part, "rb") as written:
-            os.fsync(written.fileno())
-        durable.rename(part, file)
-    except OSError as error:
-        raise ApplyError(f"{file}: cannot be written: {error.strerror}; the older backups stay") from error
-    finally:
-        part.unlink(missing_ok=True)

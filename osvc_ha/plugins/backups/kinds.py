@@ -16,15 +16,16 @@ SECONDS = 14 * 86400.0
 
 
 class Storage(NamedTuple):
-    """Where backups are saved, how many stay there, and the shell command that copies one elsewhere."""
+    """Where backups are saved, how many stay there, and the shell command that copies one elsewhere. tell: gets each note for a person."""
 
     folder: Path = Path("/var/backups/osvc_ha")
     keep: int = 7
     command: str = ""
+    tell: Callable[[str], None] = lambda note: None
 
 
 class Saved(NamedTuple):
-    """One backup. name: its file, or its label in a repository. time: in seconds since the epoch."""
+    """One backup. name: its path, or its label in pgBackRest's repository. time: in seconds since the epoch."""
 
     name: str
     time: float

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
+from osvc_ha.plugins.backups import retention
 from osvc_ha.project.records import Place
 
 from .restic import Snapshot
@@ -23,8 +24,6 @@ BYTES = "bytes"
 IMAGE = "image"
 LACKS = "lacks"
 TIME = "%Y%m%dT%H%M%S"
-DAY = "%Y%m%d"
-WEEK = "%G-%V"
 
 
 class Point(NamedTuple):
@@ -87,15 +86,8 @@ def list_own(points: Sequence[Point], snapshots: Sequence[Snapshot]) -> Iterator
 
 
 def choose_kept(points: Sequence[Point], keep: int) -> list[Point]:
-    """Return the last points, and the newest whole one of as many days and of as many weeks. Damage is often noticed late.
-
-    Only days and weeks with a whole point count, so neither a pause of the backups nor a jump of the clock empties a repository.
-    """
-    kept = list(points[-keep:])
-    for period in (DAY, WEEK):
-        newest = {f"{datetime.fromtimestamp(point.time, UTC):{period}}": point for point in points if point.is_whole}
-        kept += sorted(newest.values())[-keep:]
-    return kept
+    """Return the points that stay. Only a whole one stands for its day or its week."""
+    return retention.choose_kept(points, keep, lambda point: point.is_whole)
 
 
 def list_outdated(snapshots: Sequence[Snapshot], keep: int) -> list[Snapshot]:

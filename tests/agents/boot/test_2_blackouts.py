@@ -115,8 +115,9 @@ def test_a_power_cut_during_a_rotation(cluster):
 @pytest.mark.only_on("3")
 def test_a_power_cut_during_a_restore_and_during_a_deploy(cluster):
     """The restore is on every disk when its command has ended. A new service goes on by the command that status names."""
-    taken = json.loads(cluster.shell("n3", "osvc-ha backup prod/svc/redis --format json"))
-    cluster.file("n1", "/root/backup.rdb").write_bytes(cluster.file(taken["node"], taken["backup"]).read_bytes())
+    taken = json.loads(cluster.shell("n3", "osvc-ha backup prod/svc/redis --format json --command 'cp -t /root'"))
+    copy = "/root/" + taken["backup"].rpartition("/")[2]
+    cluster.file("n1", "/root/backup.rdb").write_bytes(cluster.file(taken["node"], copy).read_bytes())
     cluster.shell("n1", "REDISCLI_AUTH=$(osvc-ha password prod/svc/redis) redis-cli set hello spoilt; om prod/svc/redis stop --wait")
     ports = "--env port=16380 --env sentinel_port=26380 --env osvc.l4.port=6380"
     cluster.order("n1", "create", path="prod/svc/cache", file=cluster.template("redis"), values=ports)

@@ -48,7 +48,7 @@ def test_redis_takes_renewals_of_all_nodes_at_once_and_refuses_a_wrong_name(redi
     assert max(away) <= 1 and client.client_id() == connection and copy.read_text() in texts
 
 
-def test_mongod_takes_a_renewal_and_refuses_a_wrong_name(mongo):
+def test_mongod_takes_a_renewal_and_refuses_a_wrong_name(mongo, agent_keys):
     """Without a restart, and also as an account that reads only copies. A backup speaks TLS."""
     mongo.nodes = ("n1",)
     ca, own = mongo.certify("n1")

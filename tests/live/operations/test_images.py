@@ -1,5 +1,6 @@
 """Members of Redis and MongoDB that run an image in real Docker, on the data of an old container."""
 
+import json
 import shutil
 import signal
 import sys
@@ -79,7 +80,7 @@ def await_heir(lab):
     return sorted(("n2", "n3"), key=is_master)
 
 
-def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_image, module):
+def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_image, module, agent_keys):
     """The old server kept nothing on its disk. The members are killed, given a wrong image and a new password, restored, and purged."""
     flags = "--save", "", "--requirepass", "two words", "--loadmodule", module, "argument", *FLAGS, *READER
     old = start_old_server(redis, engine, redis_image, "redis-server", *flags)
@@ -106,10 +107,10 @@ def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_i
     assert redis.rotate("n3w", "--finish").code == 0
     assert_redis_is_as_it_was(redis, heir)
     backups = redis.run.directory / "backups"
-    redis.must("n3", f"backup {redis.path} --to {backups}", redis.via())
+    taken = json.loads(redis.must("n3", f"backup {redis.path} --to {backups} --format json", redis.via()))
     assert "3 keys" in redis.must("n3", f"backup {redis.path} --to {backups} --verify", redis.via())
     redis.stop(replica, "n1", heir)
-    redis.must("n1", f"restore {redis.path} {next(backups.glob('*.rdb'))} --yes", redis.via())
+    redis.must("n1", f"restore {redis.path} {taken['backup']} --yes", redis.via())
     redis.start(*redis.nodes)
     assert_redis_is_as_it_was(redis, "n1")
     assert_nothing_is_left(redis, engine)

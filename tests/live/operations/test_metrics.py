@@ -46,7 +46,7 @@ def firing(page, folder, *expected):
     promtool("test", "rules", folder / "case.yml")
 
 
-def test_a_group_that_loses_its_majority_raises_the_alerts(redis):
+def test_a_group_that_loses_its_majority_raises_the_alerts(redis, agent_keys):
     """A whole one raises none. A second follower whose port is taken goes on with its file. Both name the placement alike."""
     redis.start(*redis.nodes)
     redis.must("n1", "apply haproxy start")

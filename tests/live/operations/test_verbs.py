@@ -66,7 +66,7 @@ def test_a_mongo_primary_that_would_take_the_role_back_stays(mongo):
     assert done.code == 4 and "set prefer_first=false" in done.err
 
 
-def test_one_command_restores_redis_on_all_nodes(redis):
+def test_one_command_restores_redis_on_all_nodes(redis, agent_keys):
     """The file travels to the first node. A file that is cut off, here or on its way, changes no node."""
     redis.give("redis", allow_stop_without_handover=True)
     redis.start(*redis.nodes)

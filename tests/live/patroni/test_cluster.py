@@ -1,5 +1,6 @@
 """Real etcd, Patroni and PgBouncer."""
 
+import json
 import shutil
 
 import pytest
@@ -15,7 +16,7 @@ from osvc_ha.planner.values import Tls
 pytestmark = pytest.mark.timeout(600)
 
 
-def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
+def test_etcd_keeps_its_keys_when_members_lose_their_data(lab, agent_keys):
     """An empty member is replaced. Alone it begins no second cluster. One survivor is enough for a restore. Strangers get nothing."""
     lab.start_etcd(*lab.nodes)
     lab.etcdctl("n1", "put", "key", "kept")
@@ -31,14 +32,15 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     assert lab.cli("n2", f"restore {ETCD} --yes").code == 4
     for node in lab.nodes:
         lab.must(node, f"backup {ETCD} --here --to", lab.run.directory)
-    assert "restores: 1 keys" in lab.must("n1", f"backup {ETCD} --verify --to", lab.run.directory, lab.via())
+    verified = json.loads(lab.must("n1", f"backup {ETCD} --verify --format=json --to", lab.run.directory, lab.via()))
+    assert verified["holds"] == "1 keys"
 
     lab.finish([lab.driver(node, "etcd", "stop") for node in lab.nodes])
     lab.others[ETCD]["instances"] = {}
     lab.publish()
     shutil.rmtree(lab.directory("n1") / "etcd/data")
     assert "no member leads" in lab.cli("n1", "apply etcd start --set ready_timeout=1").err
-    assert "nothing was changed" in lab.must("n2", f"restore {ETCD}", next(lab.run.directory.glob("demo.etcd-*.db")))
+    assert "nothing was changed" in lab.must("n2", f"restore {ETCD}", verified["backup"])
     lab.must("n2", f"restore {ETCD} --yes")
     lab.must("n2", "apply etcd start")
     assert "kept" in lab.etcdctl("n2", "get", "key")
@@ -46,10 +48,10 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     assert "daily" in lab.must("n2", "apply etcd follow")
 
 
-def test_e1_old_data_does_not_lead(lab):
+def test_e1_old_data_does_not_lead(lab, agent_keys):
     """The replica that missed a commit is not promoted. etcd is not restored beside it, and afterwards it waits for the newer data."""
     new, old = lab.begin("n1", "n2")
-    lab.must("n1", f"backup {ETCD} --here --to", lab.run.directory)
+    taken = json.loads(lab.must("n1", f"backup {ETCD} --here --format=json --to", lab.run.directory))
     lab.stop(old)
     lab.sql(new, "CREATE TABLE late AS SELECT 7")
     lab.stop(new)
@@ -59,7 +61,7 @@ def test_e1_old_data_does_not_lead(lab):
     lab.must("n1", "apply etcd stop")
     lab.others[ETCD]["instances"] = {}
     lab.publish()
-    restore = f"restore {ETCD} --yes", next(lab.run.directory.glob("demo.etcd-*.db"))
+    restore = f"restore {ETCD} --yes", taken["backup"]
     assert f"runs on {old}, and a replica that is behind could become its leader; stop {lab.path}" in lab.cli("n1", *restore).err
     lab.stop(old)
     assert "/service/demo.pg/ are left out" in lab.must("n1", *restore)

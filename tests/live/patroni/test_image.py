@@ -97,7 +97,7 @@ def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engi
     assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)
 
 
-def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
+def test_a_new_database_is_backed_up_verified_and_restored(lab, engine, agent_keys):
     """The node's pgBackRest archives and restores inside the image. The member has TLS, gets a new password, and can save a file too."""
     lab.nodes = lab.scope = ("n1",)
     repository = lab.run.directory / "repository"

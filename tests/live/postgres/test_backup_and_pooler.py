@@ -6,6 +6,7 @@ import subprocess
 import sys
 from contextlib import ExitStack
 from dataclasses import replace
+from pathlib import Path
 
 import psycopg
 import pytest
@@ -18,7 +19,7 @@ from tests.support.calls.pasted import lines
 from tests.support.stores.postgres_server import PROGRAMS, SECRET
 
 
-def test_a_backup_is_verified_and_restored(running, make_blank):
+def test_a_backup_is_verified_and_restored(running, make_blank, agent_keys):
     """With what was committed before it. The scratch server leaves nothing, and a changed byte fails and raises the metric."""
     home, host = running.home, running.host
     document = snapshot_of(running.cluster)
@@ -37,7 +38,9 @@ def test_a_backup_is_verified_and_restored(running, make_blank):
     assert "restores: 1 databases" in (done := backup("--verify", "--here")).out, done
     assert not list((home / "scratch").iterdir())
 
-    (file,) = (home / "saved").glob("*.tar")
+    (listed,) = json.loads(backup("--list", "--format=json").out)["backups"]
+    file = home / "saved" / Path(listed["backup"]).name
+    file.write_bytes(agent_keys.read_backup(listed["backup"]))
     copy = make_blank("copy")
     for line in (line for line in lines("backups", "Restore") if "DIRECTORY" in line):
         own = {"postgres": copy.config.user, "FILE": file, "DIRECTORY": copy.directory}

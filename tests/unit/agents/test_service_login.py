@@ -16,6 +16,7 @@ from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.lab.testing import FakeHost
 from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.plugins.backups.password import provide_password
 
 SERVICE, KEPT = "prod/svc/redis", "prod/sec/redis-osvc-ha"
 OWN, PROXY = "/etc/osvc_ha/secrets/prod.redis/password", "/etc/osvc_ha/credentials/prod.redis"
@@ -82,6 +83,18 @@ def door(monkeypatch: pytest.MonkeyPatch) -> None:
 def node(agent: Agent) -> FakeHost:
     """A node with that agent."""
     return FakeHost(programs={"om": agent.om}, sockets={SOCKET: agent.answer})
+
+
+def test_the_password_of_the_backups_outlives_a_rotation_and_a_purge() -> None:
+    """Two nodes that have not heard of each other store the same one."""
+    agent = Agent(ENV)
+    host = node(agent)
+    service_login.prepare(SERVICE, host)
+    password = provide_password(host)
+    assert password == provide_password(node(Agent(ENV))) != service_login.show(SERVICE, host)
+    service_login.change(SERVICE, "rotated", host)
+    service_login.release(SERVICE, host)
+    assert agent.kept == {"osvc-ha/sec/backups": {"password": password}}
 
 
 def test_nodes_that_start_at_once_make_one_password() -> None:

@@ -1,5 +1,6 @@
 """Backups of Patroni without a repository: tar files, from packages and from an image."""
 
+import json
 import shutil
 
 import pytest
@@ -11,7 +12,7 @@ IMAGE = pytest.param("image", marks=pytest.mark.skipif(bool(why_no_engine()), re
 
 
 @pytest.mark.parametrize("kind", ["packages", IMAGE])
-def test_a_tar_file_is_saved_verified_and_restored(lab, request, kind):
+def test_a_tar_file_is_saved_verified_and_restored(lab, request, kind, agent_keys):
     """Over the old data, which stays on each node, and into a new service with another password. A damaged file changes nothing."""
     if kind == "image":
         request.getfixturevalue("engine")
@@ -22,8 +23,8 @@ def test_a_tar_file_is_saved_verified_and_restored(lab, request, kind):
     folder, away = lab.run.directory / "backups", lab.run.directory / "away.tar"
     lab.set_env({"backup_dir": str(folder), "backup_command": f"sh -c 'cp $0 {away}'"})
     assert f"on {leader} is complete" in lab.must(replica, f"backup {lab.path}", lab.via())
-    (file,) = folder.glob("*.tar")
-    assert str(file) in lab.must(replica, f"backup {lab.path} --list", lab.via())
+    (listed,) = json.loads(lab.must(replica, f"backup {lab.path} --list --format=json", lab.via()))["backups"]
+    assert listed["bytes"] == away.stat().st_size and not list(folder.glob("*.tar"))
     assert "restores: 1 databases" in lab.must(replica, f"backup {lab.path} --verify", lab.via())
     lab.sql(leader, "UPDATE orders SET n = 8")
 
@@ -49,7 +50,7 @@ def test_a_tar_file_is_saved_verified_and_restored(lab, request, kind):
     assert "is no backup of PostgreSQL" in restore(lab.password_file, "--yes").err
     assert "needs a repository" in restore(away, "--accept-gap").err
     assert restore(away).out.count("its data moves to") == 2 and not list_aside()
-    assert (done := restore(away, "--yes")).code == 0, done
+    assert (done := restore(listed["backup"], "--yes")).code == 0, done
     assert len(list_aside()) == 2
     assert_restored()
 
