@@ -8,6 +8,7 @@ from __future__ import annotations
 import csv
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -156,10 +157,23 @@ def lasting_containers(service: Object) -> dict[str, str]:
 
 
 def list_images(service: Object, node: str) -> tuple[str, ...]:
-    """Return the images of a service's containers on a node. One that only the agent can evaluate is left out."""
+    """Return the images that a service's containers run or mount on a node. One that only the agent can evaluate is left out."""
     sections = (keys for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable"))
-    images = (filled(keys.get(f"image@{node}", keys.get("image", "")), service, node) for keys in sections)
+    images = (image for keys in sections for image in _list_own_images(service, keys, node))
     return tuple(dict.fromkeys(image for image in images if image and "{" not in image and not image.startswith("-")))
+
+
+def _list_own_images(service: Object, keys: Mapping[str, str], node: str) -> Iterator[str]:
+    yield filled(keys.get(f"image@{node}", keys.get("image", "")), service, node)
+    run_args = filled(keys.get("run_args", ""), service, node)
+    if "type=image" in run_args:
+        with suppress(ValueError, csv.Error):
+            yield from list_mounted_images(options_in(arguments(run_args)))
+
+
+def list_mounted_images(options: Mapping[str, list[str]]) -> list[str]:
+    """Return the source of each --mount of an image."""
+    return [mount.get("source", mount.get("src", "")) for mount in mounts_in(options) if mount.get("type") == "image"]
 
 
 def find_retried_containers(service: Object) -> tuple[dict[str, tuple[str, int | None]], tuple[str, ...]]:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.cluster.conventions import STARTED_FILE, locate_application
+from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import ssh
@@ -58,6 +59,9 @@ def _examine_dependency(dependency: Dependency, cluster: Cluster, host: Host) ->
     if service is None:
         # The agents forget a service whose nodes are all lost.
         return HOPELESS
+    if dependency.container in list_resting(service).values():
+        # A job that has finished, or that has a schedule, does not run at its service's start.
+        return HOPELESS if dependency.condition == HEALTHY else MET
     scope = [node for node in service.scope if node in cluster.alive() and (service.topology != "flex" or node == cluster.local)]
     if not scope:
         return HOPELESS

@@ -256,6 +256,10 @@ class Engine:
         """Remove a network without containers."""
         self._run(f"remove the network {name}", ["network", "rm", name])
 
+    def remove_volume(self, name: str) -> None:
+        """Remove a volume that no container has."""
+        self._run(f"remove the volume {name}", ["volume", "rm", name])
+
     def locate_volume(self, name: str) -> str:
         """Return the folder of a volume."""
         folder = str(self._inspect("volume", name, self._seconds).get("Mountpoint"))

@@ -7,16 +7,18 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from osvc_ha.admin.operations.images import read_image_id
+from osvc_ha.agents.om_commands import set_keywords
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
-from osvc_ha.cluster.types import Cluster, filled
+from osvc_ha.cluster.one_shots import TAGS, list_finished
+from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.dialogues import Dialogue
 from osvc_ha.machine.peers import answerable
-from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.planner.errors import NotConverged, UnsafePlan
 from osvc_ha.project.containers import find_container_on, list_containers, list_nodes
 from osvc_ha.project.selection import sort_into_waves
 
-from .updating import await_swap, sum_config, swap_containers
+from .updating import EVERY, await_swap, sum_config, swap_containers
 
 LOCKS = Path("/run/osvc_ha/restarts")
 
@@ -78,4 +80,13 @@ def restart_own_containers(host: Host, path: str, seconds: float) -> None:
         if not service.instances[orders.local].frozen:
             later.callback(orders.act, path, "thaw_instance")
             orders.act(path, "freeze_instance")
-        swap_containers(host, path, sum_config(service.config), False, (), seconds)
+        swap_containers(host, path, sum_config(_reopen_jobs(path, orders).config), False, (), seconds)
+
+
+def _reopen_jobs(path: str, orders: Orders) -> Object:
+    """Let the finished jobs of a frozen instance run again, as `docker compose restart` does. Return the service after that."""
+    if finished := list_finished(orders.read().object(path)):
+        set_keywords(path, [f"{rid}.{TAGS}=" for rid in finished], orders.agent, orders.host)
+        if not orders.host.wait(lambda: not list_finished(orders.read().object(path)), orders.seconds, EVERY):
+            raise NotConverged(f"the agent has not loaded its config after {orders.seconds:g} s; repeat this command")
+    return orders.read().object(path)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from osvc_ha.cluster.one_shots import SCHEDULE
 from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.planner.errors import ConfigError
 
@@ -69,6 +70,16 @@ class Container:
     def product(self) -> str:
         """The image's name without its registry, owner and tag."""
         return re.split("[:@]", self.image.rpartition("/")[2])[0]
+
+    @property
+    def images(self) -> list[str]:
+        """Its own image, and then those that it mounts."""
+        return list(dict.fromkeys((self.image, *(mount.source for mount in self.mounts if mount.kind == "image"))))
+
+    @property
+    def schedule(self) -> str | None:
+        """When it runs, if not at the start of its service."""
+        return self.labels.get(SCHEDULE)
 
     @property
     def words(self) -> list[str]:

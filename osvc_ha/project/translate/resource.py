@@ -17,6 +17,7 @@ from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options
 from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, locate_hosts, name_network
 from osvc_ha.cluster.imported import ENTRYPOINT_WORDS, STOP_FIRST, UPDATE
 from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
+from osvc_ha.cluster.one_shots import RESTING, SCHEDULE, TAGS
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
@@ -124,8 +125,8 @@ class Resource:
         self._carry_labels()
         self._carry_plain_keys()
         self._carry_lifecycle()
-        if self._draft.group.way == SNAPSHOTS and self._draft.choices.agent != "3":
-            # A snapshot freezes this cgroup, which the engine does not notice. Agent 3 gives each container one by itself.
+        if self._draft.group.way == SNAPSHOTS and (self._draft.choices.agent != "3" or self._container.schedule):
+            # A snapshot freezes this cgroup, which the engine does not notice. Agent 3 gives one to each that it starts.
             self._add_option("cgroup-parent", f"osvc_ha.{self._section['name'].replace('-', '_')}.slice")
         command = self._take_command()
         self._order_start()
@@ -194,7 +195,7 @@ class Resource:
         if HOSTS not in (*self._container.files, *(mount.target for mount in self._container.mounts)):
             self._add_option(
                 "mount",
-                _spell_mount({"type": "bind", "source": locate_hosts(self._draft.group.path, self._section["name"]), "target": HOSTS}),
+                spell_mount({"type": "bind", "source": locate_hosts(self._draft.group.path, self._section["name"]), "target": HOSTS}),
             )
 
     def _carry_hosts(self) -> None:
@@ -276,7 +277,7 @@ class Resource:
 
     def _mount_file(self, kind: str, target: str, file: File) -> None:
         source = self._draft.add_file(kind, f"{self._container.name}.{target[1:]}", file)
-        self._add_option("mount", _spell_mount({"type": "bind", "source": source, "target": target, "readonly": True}))
+        self._add_option("mount", spell_mount({"type": "bind", "source": source, "target": target, "readonly": True}))
 
     def _carry_mount(self, keys: Keys, mount: Mount) -> None:
         group = self._draft.group
@@ -291,7 +292,7 @@ class Resource:
             keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
             return self._mount_file("sec", mount.target, self._container.files[mount.target])
         fields = {"type": mount.kind, "source": mount.source, "target": mount.target, "readonly": not mount.writable, **mount.options}
-        for key in ("bind.propagation", "volume.nocopy", "volume.subpath", "tmpfs.size"):
+        for key in ("bind.propagation", "volume.nocopy", "volume.subpath", "image.subpath", "tmpfs.size"):
             fields[key.replace(".", "-")] = keys.take(key)
         if mode := keys.take("tmpfs.mode"):
             fields["tmpfs-mode"] = f"{mode:o}"
@@ -313,7 +314,7 @@ class Resource:
         elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
             keys.note("source", KEPT, "each node needs it, and each edit of it; the audit names those that lack it")
         return self._add_option(
-            "mount", _spell_mount(fields), "volumes" if mount.options else "", any(map(self._secrets.is_filled_in, mount.options.values()))
+            "mount", spell_mount(fields), "volumes" if mount.options else "", any(map(self._secrets.is_filled_in, mount.options.values()))
         )
 
     def _carry_labels(self) -> None:
@@ -381,9 +382,16 @@ class Resource:
         draft = self._draft
         section = self._section
         policy, _, attempts = container.restart.partition(":")
-        if container.name in draft.jobs:
+        index = draft.rids[container.name].partition("#")[2]
+        again = "at each start of the service" if draft.group.everywhere else "at each start of the service until it has finished"
+        if container.schedule:
+            section.update({"optional": "true", TAGS: RESTING})
+            draft.env[f"{SCHEDULE}.{index}"] = " ".join(container.schedule.split())
+            draft.env[ON_FAILURE + index] = (attempts.lstrip("0") or UNLIMITED) if policy == "on-failure" else "0"
+            how = "it runs only by its schedule, on one node and by that node's clock"
+        elif container.name in draft.jobs:
             section.update(detach="false", start_timeout="10m")
-            how = "it runs once at each start of the service, and that start fails with it"
+            how = f"it runs {again}, and that start fails with it"
         elif not container.may_end:
             section.update(start_timeout="60s", restart="2")
             how = "OpenSVC restarts it, so it never runs twice"
@@ -392,9 +400,9 @@ class Resource:
             section.update(start_timeout="20s" if draft.choices.agent == "2.1" and not container.serves else "60s", optional="true")
             retries = policy == "on-failure" or (not policy and container.serves)
             # With 0 the status still names a failure.
-            draft.env[ON_FAILURE + draft.rids[container.name].partition("#")[2]] = (attempts.lstrip("0") or UNLIMITED) if retries else "0"
+            draft.env[ON_FAILURE + index] = (attempts.lstrip("0") or UNLIMITED) if retries else "0"
             how = f"it may end, and {'is restarted only after a failure' if retries else 'nothing restarts it'}"
-            how += "; it runs again at each start of the service; write `restart: always` if it has to keep running"
+            how += f"; it runs {'at each start of the service' if retries else again}; write `restart: always` if it has to keep running"
         if not [key for key in ("restart", "deploy.restart_policy") if self._keys.take(key, how)]:
             self._keys.note("restart", CHANGED, how)
         elif container.fields.get("restart") == policy == "no":
@@ -430,24 +438,28 @@ class Resource:
             elif name not in self._container.calls:
                 keys.note("condition", REFUSED, "that service is not imported")
         waits += [f"--store={store.name}" for store in draft.group.stores if store.container.name in self._container.calls]
-        # The agents go on after the trigger of an optional container has failed, so the next container cannot rely on it.
+        # The agents go on after the trigger of an optional container has failed, and leave out that of a finished job.
+        # So the next container can rely on neither.
         before = takewhile(lambda other: other is not self._container, draft.group.containers)
         # The trigger also refuses a source inside of a replicated folder that has become a link out of it.
         nested = draft.group.way and any(
             draft.group.find_folder(mount.source) not in (None, mount.source) for mount in self._container.mounts
         )
-        if waits or nested or all(other.may_end and other.name not in draft.jobs for other in before):
+        if waits or nested or self._container.schedule or all(other.may_end or other.name in draft.jobs for other in before):
             self._section["blocking_pre_start"] = " ".join((PROGRAM, "prepare", draft.group.path, *waits))
             # A provision starts the leader's containers without that trigger.
             # A reference will not do: agent 2.1 gives every section the value that it found in the first one.
             self._section["blocking_pre_provision"] = f"{self._section['blocking_pre_start']} --provision"
+        if self._container.schedule:
+            # Agent 3's provision ignores the tags. It leaves an optional container out only if this trigger fails.
+            self._section["blocking_pre_provision"] = "/bin/false"
 
 
 def _spell_value(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _spell_mount(fields: Mapping[str, Any]) -> str:
+def spell_mount(fields: Mapping[str, Any]) -> str:
     """Return the value of --mount, which is one line of CSV."""
     pairs = (f"{key}={_spell_value(value)}" for key, value in fields.items() if value)
     return ",".join('"{}"'.format(pair.replace('"', '""')) if re.search('[,"\n]', pair) else pair for pair in pairs)

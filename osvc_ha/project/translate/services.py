@@ -31,6 +31,7 @@ from .placement import find_databases, note_unseen_folders, place_group
 from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, digest, make_allowed_name
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
+from .scheduled import refuse_wrong_schedules
 from .secrets import Secrets, find_secrets, hide_secrets, list_secrets
 from .ties import sort_out
 
@@ -120,6 +121,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     running = [name for service in existing.values() for name in _list_containers(service)]
     choices = choices._replace(adopt=choose_adopted(containers.values(), choices, running))
     sort_out(containers, project, choices)
+    refuse_wrong_schedules(containers.values())
     proxy = _take_proxy(containers, project, choices, cluster, templates, report)
     ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
     holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]

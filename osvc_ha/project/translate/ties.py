@@ -124,6 +124,8 @@ def _propose_everywhere(containers: Mapping[str, Container], project: Project, c
     sharing = {name for container in containers.values() if container.joins for name in (container.name, *container.joins)}
 
     def belongs_everywhere(container: Container) -> bool:
+        if container.schedule is not None:
+            return False
         written = _list_written(container)
         if written and all(any(is_within(mount.source, source) for source in of_proxy) for mount in written):
             return True

@@ -1,7 +1,8 @@
 """Plans for an application. Pure.
 
 Both agents start containers before apps, and stop them after. So PROVISION prepares all that a container needs, and a trigger of the
-container runs it before each start. START adds the watcher. STOP ends only the watcher: a stopping container still needs its stores.
+container runs it before each start. START adds the watcher. STOP ends only the watcher and the jobs that the agent leaves alone:
+a stopping container still needs its stores.
 
 A login that has been made never holds up a start. The store may be failing over with the same node as the application.
 """
@@ -16,9 +17,11 @@ from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasting_containers
 from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.networks import find_network, list_joined
 from osvc_ha.cluster.node_ports import NODES_ONLY, list_member_ports, read_restriction
+from osvc_ha.cluster.one_shots import list_resting, read_schedules
 from osvc_ha.cluster.stores import identity_of, store_listeners
 from osvc_ha.cluster.types import GOING, Cluster
 from osvc_ha.planner.errors import ConfigError
@@ -62,6 +65,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         retried, ignored = find_retried_containers(service)
         found = replace(found, retried=retried, ignored=ignored + find_wrong_label(service), aliased=has_alias(service, service.name))
         found = replace(found, hosts=tuple(list_member_ports(accesses, cluster).values()), joins=find_network(service))
+        resting = list_resting(service) if PROJECT in service.env else {}
+        found = replace(found, resting=resting, scheduled={rid: resting[rid] for rid in read_schedules(service) if rid in resting})
         asked = {one.name: one.options.get("--dns", ()) for one in list_joined(service, cluster.local)}
         found = replace(found, resolvers={name: servers[0] if len(servers) == 1 else "" for name, servers in asked.items()})
     try:
@@ -79,12 +84,21 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
         is_begun = actual.started or actual.job or FENCED in actual.files
-        stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if is_begun else ()
+        jobs = json.dumps(sorted({*desired.resting.values(), *_list_scheduled(actual)}))
+        stop = (Step("stop", "watcher", "OpenSVC stops the application on this node", payload=jobs),) if is_begun else ()
         return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
     if FENCED in actual.files:
         why = "the containers are paused, because this node has lost its majority or its agent; that ends by itself when they are back"
         return (Step("resolve", "containers", why),)
     return _prepare(actual, desired) or tuple(_start(actual, desired) if desired.verb is Verb.START else ())
+
+
+def _list_scheduled(actual: Actual) -> list[str]:
+    """Return the jobs that the watcher starts. The config is unknown while no agent answers, and a new one may have dropped them."""
+    try:
+        return list(json.loads(actual.files.get(WATCHED, "{}")).get("scheduled", {}).values())
+    except ValueError, AttributeError:
+        return []
 
 
 def _prepare(actual: Actual, desired: Desired) -> Plan:

@@ -44,6 +44,7 @@ from osvc_ha.systems.application.state import Actual
 from osvc_ha.systems.application.state.rendering import KEYS
 
 from . import given, leftovers, logins, mounted, network
+lazy from .scheduler import end_container
 
 PID = "proxy.pid"
 START_SECONDS = 30.0
@@ -185,6 +186,8 @@ def _stop(config: Config, step: Step, host: Host) -> None:
     if list_one_offs(config.path, host):
         end_one_offs(config.path, open_engine(config.engine, host), host)
     _end_watcher(config, host)
+    for name in json.loads(step.payload):
+        end_container(config.engine, name, host)
     host.remove(config.file(FENCED))
 
 

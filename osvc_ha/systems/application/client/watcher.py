@@ -24,6 +24,7 @@ from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.conventions import locate_hosts
+from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.retries import RETRIED
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -41,6 +42,7 @@ from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
 from .host_names import keep_host_names
+from .scheduler import Scheduler
 from .stops import Stops, identify_run, runs_under_hold
 
 LOG = logging.getLogger("osvc_ha.application")
@@ -153,17 +155,20 @@ class Retried:
     rid: str
     name: str
     limit: int | None
+    scheduler: Scheduler | None = None
     identity: str = ""
     pid: int | None = None
     restarts: int = 0
     due: float = 0.0
     verdict: str = HEALTHY
+    is_missing: bool = False
 
     def needs_restart(self, config: Config, host: Host, inspect: Inspect) -> bool:
         """Update the verdict, and return whether the container has failed and has restarts left."""
         if host.monotonic() < self.due or (self.pid and host.alive(self.pid)):
             return False
         found = inspect(self.name)
+        self.is_missing = not found
         if not found:
             # The agents ignore the failed start of an optional container.
             self.verdict = f"{self.rid} has no container; see `om {short(config.path)} logs`"
@@ -178,7 +183,7 @@ class Retried:
             return True
         if code:
             self.verdict += f", and is not restarted; see `{config.engine} logs {self.name}`"
-        if not self.pid:
+        if not self.pid and not self.scheduler:
             self.due = host.monotonic() + LONGEST_PAUSE
         return False
 
@@ -213,10 +218,15 @@ class Watcher:
         self._said = ""
         self._reported = ""
         self._has_host_names = False
+        self._woken = threading.Event()
+
+    def wake(self) -> None:
+        """Check now."""
+        self._woken.set()
 
     def run(self, warned: Callable[[], None]) -> None:
         """Check after each interval and at each death, until the job is ended. warned: is called when a warning comes or goes."""
-        woken = threading.Event()
+        woken = self._woken
         self._ended.then(woken.set)
         # A new node process goes on with the verdict of the last one.
         if self._host.read(self._config.file(HEALTH), lossy=True) is None:
@@ -305,10 +315,14 @@ class Watcher:
 
     def _retry(self, container: Retried) -> str:
         try:
+            if container.scheduler:
+                return self._attend_scheduled(container, container.scheduler)
             if self._stops.is_stopped(container.rid):
                 container.due = 0.0
             is_due = self._host.monotonic() >= container.due
             needs_restart = container.needs_restart(self._config, self._host, self._inspect)
+            if container.is_missing and container.rid in list_resting(self._feed.read_recent().object(self._config.path)):
+                return HEALTHY
             if container.pid and self._host.alive(container.pid):
                 self._stops.note_running(container.rid)
             elif (is_due or needs_restart) and (stopped := self._stops.explain_end(container.rid, container.name)):
@@ -318,6 +332,12 @@ class Watcher:
         except HaError as error:
             return f"{container.verdict}, and is not restarted: {error}"
         return container.verdict
+
+    def _attend_scheduled(self, container: Retried, scheduler: Scheduler) -> str:
+        """A person's `docker stop` ends one run, and the schedule goes on."""
+        if container.needs_restart(self._config, self._host, self._inspect) and self._may_act(self._feed.read()):
+            container.restart(self._config, self._host)
+        return scheduler.trouble or (HEALTHY if container.is_missing else container.verdict)
 
     def _may_act(self, cluster: Cluster) -> bool:
         """A frozen instance, a fenced one, and one that the agent works on, are left alone."""

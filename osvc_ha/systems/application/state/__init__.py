@@ -108,6 +108,10 @@ class Desired:
     """The network service whose network its containers are on, in place of one of their own."""
     resolvers: Mapping[str, str] = field(default_factory=dict)
     """Each container on that network -> the project's resolver; "" where it has its own too."""
+    resting: Mapping[str, str] = field(default_factory=dict)
+    """The jobs that the agent neither starts nor stops: resource -> name."""
+    scheduled: Mapping[str, str] = field(default_factory=dict)
+    """Those of them that have a schedule."""
 
     @property
     def with_login(self) -> dict[str, Access]:

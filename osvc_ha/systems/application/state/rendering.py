@@ -137,4 +137,6 @@ def watched(desired: Desired) -> str:
     """Return what the watcher reads at its start."""
     retried = {"retried": desired.retried} if desired.retried else {}
     resolvers = {"resolvers": desired.resolvers} if desired.resolvers else {}
-    return json.dumps({"config": asdict(desired.config), "containers": desired.containers, **retried, **resolvers}, sort_keys=True)
+    scheduled = {"scheduled": desired.scheduled} if desired.scheduled else {}
+    order = {"config": asdict(desired.config), "containers": desired.containers, **retried, **resolvers, **scheduled}
+    return json.dumps(order, sort_keys=True)
