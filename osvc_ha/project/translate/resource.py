@@ -450,9 +450,6 @@ class Resource:
             # A provision starts the leader's containers without that trigger.
             # A reference will not do: agent 2.1 gives every section the value that it found in the first one.
             self._section["blocking_pre_provision"] = f"{self._section['blocking_pre_start']} --provision"
-        if self._container.schedule:
-            # Agent 3's provision ignores the tags. It leaves an optional container out only if this trigger fails.
-            self._section["blocking_pre_provision"] = "/bin/false"
 
 
 def _spell_value(value: object) -> str:
