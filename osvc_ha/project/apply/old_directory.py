@@ -28,13 +28,13 @@ NETWORK = "com.docker.compose.network"
 LOCK = "osvc_ha.lock"
 OF_NETWORK = "osvc_ha.lock.network"
 OF_CONTAINER = "osvc_ha.lock.container"
-ADVICE = "osvc-ha runs this project now, and the data here is old. Use `osvc-ha run|exec|start {project}`, or `osvc-ha leave {project}`"
+ADVICE = "The data here is old: the cluster runs this project. Use `osvc-ha run|exec|start|leave {project}`"
 ADVICE_AS_NAME = "OLD-DATA--this-project-runs-in-the-cluster--see--osvc-ha-status-"
 SECONDS = 60.0
 
 
 class _Declared(NamedTuple):
-    """Describes the Compose files. networks: the name of each of the project's own -> its key. services: each -> the names of its networks."""
+    """Describes the Compose files. networks: each own one's name -> its key. services: each -> the names of its networks."""
 
     networks: dict[str, str]
     services: dict[str, set[str]]
