@@ -386,6 +386,9 @@ class Resource:
         again = "at each start of the service" if draft.group.everywhere else "at each start of the service until it has finished"
         if container.schedule:
             section.update({"optional": "true", TAGS: RESTING})
+            if draft.choices.agent == "3":
+                # Its provision ignores the tags. A plain `disable` would hide the container from our logs, fence and images too.
+                section["disable@nodes"] = "true"
             draft.env[f"{SCHEDULE}.{index}"] = " ".join(container.schedule.split())
             draft.env[ON_FAILURE + index] = (attempts.lstrip("0") or UNLIMITED) if policy == "on-failure" else "0"
             how = "it runs only by its schedule, on one node and by that node's clock"
