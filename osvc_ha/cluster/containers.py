@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.types import Cluster, Object, filled, full_path, settings_of
 from osvc_ha.planner.errors import Unfit
 from osvc_ha.planner.values import is_whole, truth
@@ -21,6 +22,8 @@ RESOURCE_PREFIX = "container#"
 # In [env], before the index of an optional container: how often it is restarted after an exit code other than 0.
 ON_FAILURE = "osvc.on_failure."
 UNLIMITED = "unlimited"
+# An imported container has the version of its service in this label.
+VERSION_LABEL = "osvc-ha.version"
 # The time of shlex grows with the square of a word's length.
 LONGEST_ARGS = 65536
 
@@ -174,6 +177,22 @@ def _list_own_images(service: Object, keys: Mapping[str, str], node: str) -> Ite
 def list_mounted_images(options: Mapping[str, list[str]]) -> list[str]:
     """Return the source of each --mount of an image."""
     return [mount.get("source", mount.get("src", "")) for mount in mounts_in(options) if mount.get("type") == "image"]
+
+
+def read_options(service: Object, rid: str) -> dict[str, list[str]]:
+    """Return the options of a section's run_args, as they are written; none if they cannot be read."""
+    try:
+        return options_in(arguments(service.config[rid].get("run_args", "")))
+    except ValueError:
+        return {}
+
+
+def is_current(service: Object, rid: str, labels: Mapping[str, str]) -> bool:
+    """Is a container with these labels of the present version of an imported service? In an earlier import neither has the label."""
+    if DIGEST not in service.env or rid not in service.config:
+        return False
+    written = dict(label.partition("=")[::2] for label in read_options(service, rid).get("--label", ()))
+    return labels.get(VERSION_LABEL) == written.get(VERSION_LABEL)
 
 
 def find_retried_containers(service: Object) -> tuple[dict[str, tuple[str, int | None]], tuple[str, ...]]:

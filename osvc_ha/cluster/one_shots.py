@@ -6,7 +6,7 @@ it has finished. So that fact is in the service's config: each node has it, and 
 
 from __future__ import annotations
 
-from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, find_retried_containers, is_on, name_container, options_in
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, find_retried_containers, is_on, name_container, read_options
 from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.types import Object, settings_of
 
@@ -15,7 +15,6 @@ NO_ACTION = "noaction"
 RESTING = f"{NO_ACTION} nostatus"
 # A label in Compose. In [env] the index of the container follows it.
 SCHEDULE = "osvc.schedule"
-VERSION_LABEL = "osvc-ha.version"
 TRIGGER = "blocking_pre_start"
 
 
@@ -66,20 +65,7 @@ def _shares_namespace(service: Object, rid: str) -> bool:
     if service.config[rid].get("netns", "").startswith(RESOURCE_PREFIX):
         return True
     for other, keys in service.config.items():
-        lenders = (value.partition(":")[0] for value in _read_options(service, other).get("--volumes-from", ()))
+        lenders = (value.partition(":")[0] for value in read_options(service, other).get("--volumes-from", ()))
         if keys.get("netns") == rid or name in lenders:
             return True
     return False
-
-
-def read_version(service: Object, rid: str) -> str | None:
-    """Return the version with which the config labels a container; None if it has no such label."""
-    labels = (label.partition("=") for label in _read_options(service, rid).get("--label", ()))
-    return next((value for name, _, value in labels if name == VERSION_LABEL), None)
-
-
-def _read_options(service: Object, rid: str) -> dict[str, list[str]]:
-    try:
-        return options_in(arguments(service.config[rid].get("run_args", "")))
-    except ValueError:
-        return {}

@@ -10,7 +10,7 @@ from osvc_ha.admin.operations.images import read_image_id
 from osvc_ha.agents.om_commands import set_keywords
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
 from osvc_ha.cluster.one_shots import TAGS, list_finished
-from osvc_ha.cluster.types import Cluster, Object, filled
+from osvc_ha.cluster.types import Cluster, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.dialogues import Dialogue
 from osvc_ha.machine.peers import answerable
@@ -18,7 +18,8 @@ from osvc_ha.planner.errors import NotConverged, UnsafePlan
 from osvc_ha.project.containers import find_container_on, list_containers, list_nodes
 from osvc_ha.project.selection import sort_into_waves
 
-from .updating import EVERY, await_swap, sum_config, swap_containers
+from .swapping import Swap
+from .updating import EVERY, await_swap
 
 LOCKS = Path("/run/osvc_ha/restarts")
 
@@ -62,7 +63,7 @@ def refuse_other_images(path: str, orders: Orders) -> None:
 
 
 def restart_containers(path: str, orders: Orders) -> None:
-    """Replace the containers of a failover service. Its node does all of that, so an interrupted command leaves nothing half done."""
+    """Restart the containers of a failover service. Its node does all of that, so an interrupted command leaves nothing half done."""
     for node in list_nodes(orders.read().object(path), orders.read()):
         orders.say(f"{path}: restarting on {node}")
         await_swap(path, Dialogue(orders.reach(node, 4 * orders.seconds), restart_own_containers, path, orders.seconds))
@@ -70,7 +71,7 @@ def restart_containers(path: str, orders: Orders) -> None:
 
 @answerable
 def restart_own_containers(host: Host, path: str, seconds: float) -> None:
-    """Stop a service's containers on this node, and have the agent start new ones. There is no twin: a worker may not bear one."""
+    """Stop a service's containers on this node, and start them again. There is no twin: a worker may not bear one."""
     orders = Orders(seconds, lambda line: None, host)
     with host.lock(LOCKS / f"{path.replace('/', '.')}.lock", seconds), ExitStack() as later:
         service = orders.read().object(path)
@@ -80,13 +81,17 @@ def restart_own_containers(host: Host, path: str, seconds: float) -> None:
         if not service.instances[orders.local].frozen:
             later.callback(orders.act, path, "thaw_instance")
             orders.act(path, "freeze_instance")
-        swap_containers(host, path, sum_config(_reopen_jobs(path, orders).config), False, (), seconds)
+        if not host.wait(lambda: orders.read().object(path).instances[orders.local].frozen, seconds, EVERY):
+            raise NotConverged(f"the agent has not frozen the instance after {seconds:g} s; repeat this command")
+        _reopen_jobs(path, orders)
+        work = Swap(path, orders)
+        work.prepare(False)
+        work.restart_in_place()
 
 
-def _reopen_jobs(path: str, orders: Orders) -> Object:
-    """Let the finished jobs of a frozen instance run again, as `docker compose restart` does. Return the service after that."""
+def _reopen_jobs(path: str, orders: Orders) -> None:
+    """Let the finished jobs of a frozen instance run again, as `docker compose restart` does."""
     if finished := list_finished(orders.read().object(path)):
         set_keywords(path, [f"{rid}.{TAGS}=" for rid in finished], orders.agent, orders.host)
         if not orders.host.wait(lambda: not list_finished(orders.read().object(path)), orders.seconds, EVERY):
             raise NotConverged(f"the agent has not loaded its config after {orders.seconds:g} s; repeat this command")
-    return orders.read().object(path)

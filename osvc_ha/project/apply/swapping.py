@@ -16,9 +16,10 @@ from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cluster.containers import is_on, names_of_resources
+from osvc_ha.cluster.containers import is_current, is_on, names_of_resources
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
+from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.cluster.projects import read_namespace
@@ -92,6 +93,36 @@ class Swap:
         self._remove(self._containers)
         rids = ",".join((*(container.rid for container in self._containers), *self._own))
         self._orders.act(self._service.path, "start_instance", "", "--rid", rids)
+        self._await_started(expected)
+
+    def restart_in_place(self) -> None:
+        """Do the same, but keep each container that runs the present version, and so its files. A scheduled job only ends."""
+        expected = {container: self._expect(container) for container in self._containers}
+        kept = [container for container in self._containers if self._may_keep(container)]
+        if not kept:
+            return self.replace_in_place()
+        for container in reversed(self._containers):
+            if container in kept:
+                self._open_engine(container).stop_containers(container.name)
+            else:
+                self._remove([container])
+        for container in self._containers:
+            if container not in kept:
+                self._orders.act(self._service.path, "start_instance", "", "--rid", container.rid)
+                continue
+            if trigger := self._evaluate(container).get("blocking_pre_start"):
+                self._orders.run(shlex.split(trigger))
+            self._open_engine(container).start_containers(container.name)
+        self._orders.act(self._service.path, "start_instance", "", "--rid", ",".join((kept[-1].rid, *self._own)))
+        return self._await_started(expected)
+
+    def _may_keep(self, container: Container) -> bool:
+        old = self._old[container.name]
+        if old is None or not old.is_running or container.rid in list_resting(self._service):
+            return False
+        return is_current(self._service, container.rid, old.labels)
+
+    def _await_started(self, expected: Mapping[Container, Expectation]) -> None:
         # The watcher would do this at its next check.
         joined = {one.name: one.hosts for one in list_joined(self._service, self._cluster.local)}
         for container in (container for container in self._containers if container.name in joined):

@@ -117,9 +117,11 @@ def test_a_project_is_restarted_stopped_and_started(lab):
     """The second stop finds nothing to do. The second start finds a member that is stopped, as on a node that has missed the first."""
     restart, stop, start = lines("second-day", "Stop and start")
     node = find_node(lab, GITEA)
-    before = lab.shell(node, "docker inspect --format '{{.Id}}' gitea.server")
+    inspect = "docker inspect --format '{{.Id}} {{.State.StartedAt}}' gitea.server"
+    container, started = lab.shell(node, inspect).split()
     run(lab, restart)
-    assert lab.shell(node, "docker inspect --format '{{.Id}}' gitea.server") != before
+    after = lab.shell(node, inspect).split()
+    assert container in after and started not in after
     lab.await_serving()
     assert {line.split()[0] for line in run(lab, "osvc-ha logs gitea server").splitlines()} == {"gitea.server"}
     for _ in range(2):

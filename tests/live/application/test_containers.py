@@ -218,6 +218,25 @@ def test_the_watcher_restarts_a_crashed_container_while_its_node_is_held(node):
 
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
+def test_an_imported_container_keeps_its_files_through_a_crash(node):
+    """One of another version is left to the agent, which makes a new one."""
+    sections = {f"container#{name}": {"name": name, "run_args": "--label=osvc-ha.version=2"} for name in ("new", "old")}
+    node.declare("shop", {"compose_digest": "2"}, sections)
+    node.do("provision", "shop")
+    node.sh("mkdir -p /root/agent/var/lsnr")
+    node.run_node_process("OSVC_ROOT_PATH=/root/agent")
+    for name, version in (("new", 2), ("old", 1)):
+        node.run("shop", "sh -c 'echo run >>/runs; httpd -f'", WEB, f"-d --name {name} --label osvc-ha.version={version}")
+    node.do("start", "shop", "--set health_interval=1")
+    log = "cat /run/osvc_ha/applications/prod.shop/log"
+    wait_until("the first check", lambda: "healthy" in node.sh(log), 60, 0.2)
+    node.sh("docker kill new old")
+    wait_until("the second run", lambda: node.sh("docker exec new cat /runs", False) == "run\nrun", 60, 0.2)
+    wait_until("the agent's turn", lambda: "container#old does not run; the agent restarts it" in node.sh(log), 60, 0.2)
+    assert node.sh("docker ps --format '{{.Names}}'") == "new"
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
 def test_the_watcher_follows_a_container_through_a_restart_of_the_engine(node):
     """What it has kept of the engine's answers ends with the stream of events. The engine's own stop is no person's wish."""
     node.declare("shop", {})

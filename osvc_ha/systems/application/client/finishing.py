@@ -9,7 +9,8 @@ from contextlib import suppress
 from osvc_ha.agents.engines import open_engine
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om_commands import set_keywords
-from osvc_ha.cluster.one_shots import RESTING, TAGS, VERSION_LABEL, is_awaited, list_unfinished, read_version
+from osvc_ha.cluster.containers import is_current
+from osvc_ha.cluster.one_shots import RESTING, TAGS, is_awaited, list_unfinished
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.kept_logs import keep_log
@@ -67,7 +68,7 @@ class Finishing:
 
     def _has_finished(self, service: Object, rid: str, name: str) -> bool:
         found = self._feed.engine.find_container(DOCKER, name)
-        if found is None or not found.has_succeeded or found.labels.get(VERSION_LABEL) != read_version(service, rid):
+        if found is None or not found.has_succeeded or not is_current(service, rid, found.labels):
             return False
         run, by_itself = self._judged.get(name, (None, False))
         if run != identify_run(found):

@@ -5,7 +5,8 @@ one that works, so it would never move a container that dies again and again. Af
 take over (cluster/retries.py).
 
 An agent cannot tell a container that has finished from one that has failed. So the watcher itself restarts those that may end.
-It restarts the others too while osvc_ha holds the node, because the agent then restarts nothing.
+It restarts the others too while osvc_ha holds the node, because the agent then restarts nothing. And it restarts an imported one,
+because the agent would make a new container, without the old one's files.
 A container that a person has stopped has not failed (stops.py).
 """
 
@@ -23,10 +24,11 @@ from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
+from osvc_ha.cluster.containers import is_current
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.retries import RETRIED
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
@@ -377,7 +379,7 @@ class Watcher:
         container.paused = None
         container.excused = now + RESTART_SECONDS
         if not heir or not self._move_service(heir, why, cluster):
-            self._restart_container(container, why, is_held)
+            self._restart_container(container, why, is_held, cluster.object(path))
 
     def _choose_heir(self, cluster: Cluster) -> str | None:
         """Return the node to which the service moves at this failure; None if it stays."""
@@ -404,19 +406,21 @@ class Watcher:
             LOG.warning("%s; the service moves to %s, which the agent refuses: %s", why, heir, refusal)
         return refusal is None
 
-    def _restart_container(self, container: Container, why: str, is_held: bool) -> None:
+    def _restart_container(self, container: Container, why: str, is_held: bool, service: Object) -> None:
         config = self._config
         engine = open_engine(config.engine, self._host, COMMAND_SECONDS)
-        LOG.warning("%s; %s", why, "it is started again" if is_held else "the agent restarts it")
+        found = engine.find_container(container.name)
+        is_kept = is_held or (found is not None and is_current(service, container.rid, found.labels))
+        LOG.warning("%s; %s", why, "it is started again" if is_kept else "the agent restarts it")
         self._stops.excuse_end(container.rid, container.name)
         with suppress(EngineError):
             engine.stop_containers(container.name)
-        if is_held:
-            self._start_unless_fenced(container)
-        else:
+        is_settled = is_kept and self._start_unless_fenced(container)
+        if not is_settled and not is_held:
             push(self._host, config.path, {container.rid: Health(Status.DOWN, (why,))})
 
-    def _start_unless_fenced(self, container: Container) -> None:
+    def _start_unless_fenced(self, container: Container) -> bool:
+        """Return False if the engine refuses."""
         engine = open_engine(self._config.engine, self._host, COMMAND_SECONDS)
         try:
             if not self._is_fenced():
@@ -426,6 +430,8 @@ class Watcher:
                 engine.remove_container(container.name, force=True)
         except EngineError as error:
             LOG.warning("%s does not start: %r", container.rid, error.words)
+            return False
+        return True
 
 
 def _give_way(path: str) -> None:
