@@ -41,9 +41,9 @@ NUDGE_SECONDS = 4.0
 RESTING = {"down", "stdby up", "stdby down", "n/a"}
 
 
-def refuse_unready(cluster: Cluster) -> None:
-    """Raise UnsafePlan unless every node takes orders."""
-    for name in sorted(cluster.nodes):
+def refuse_unready(cluster: Cluster, only_living: bool = False) -> None:
+    """Raise UnsafePlan unless every node takes orders. only_living: those that are down catch up later."""
+    for name in cluster.alive() if only_living else sorted(cluster.nodes):
         node = cluster.node(name)
         if node.alive and node.held:
             raise UnsafePlan(f"the guard holds {node.name}, so nothing was changed; that ends by itself, see `osvc-ha status`")
@@ -322,7 +322,7 @@ class Orders:
         self.stop(path)
         self.extend(path, config)
         nodes = config.get("env", {}).get("nodes", "").split()
-        scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
+        scope = [node for node in cluster.alive() if node in nodes or not nodes or not cluster.nodes.keys() >= set(nodes)]
         self.await_copied(path, scope)
         of_each(partial(self._refresh_status, path), scope)
         self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
@@ -340,8 +340,8 @@ class Orders:
             file.flush()
             self.give((*list_creation_words(path, file.name, {}, {}), *more))
 
-    def store(self, path: str, values: Mapping[str, str]) -> None:
-        """Put keys into a cfg or sec object, and read them back."""
+    def store(self, path: str, values: Mapping[str, str], awaits_copies: bool = True) -> None:
+        """Put keys into a cfg or sec object, and read them back. awaits_copies: unless each node checks its own."""
         kept = Sec(path, self.host)
 
         def list_wrong_keys() -> list[str]:
@@ -352,7 +352,8 @@ class Orders:
             kept.put(key, values[key])
         if not self.host.wait(lambda: not list_wrong_keys(), SETTLE_SECONDS, EVERY):
             raise ApplyError(f"{path}: the agent returns other values for {', '.join(list_wrong_keys())}; repeat this command")
-        self.await_copied(path, self.read().alive())
+        if awaits_copies:
+            self.await_copied(path, self.read().alive())
 
     def await_copied(self, path: str, nodes: Collection[str]) -> None:
         """Wait until these nodes have the same file of an object. An agent would start a container with an old one, and say nothing."""

@@ -29,6 +29,7 @@ from osvc_ha.node.sickness.handover import Giver
 from osvc_ha.node.workers import Work
 from osvc_ha.planner.registry import load_part
 from osvc_ha.project.backup.warnings import list_backup_warnings
+from osvc_ha.project.ledger.watching import Watcher
 
 
 @click.command()
@@ -50,9 +51,13 @@ def _list_work(snapshot: Path | None, feed: NodeFeed) -> Mapping[str, Work]:
     alerts = Alerts(feed.read_with_status, list_backup_warnings, partial(_find_unserved, feed), Host())
     checkup = Checkup()
     # A snapshot describes other machines.
-    of_machine: Mapping[str, Work] = {} if snapshot else {"checkup": checkup.run, "handover": lambda hosting: Giver(checkup, hosting).run()}
+    of_machine: Mapping[str, Work] = {
+        "checkup": checkup.run,
+        "handover": lambda hosting: Giver(checkup, hosting).run(),
+        "projects": lambda hosting: Watcher(hosting).run(),
+    }
     return {
-        **of_machine,
+        **({} if snapshot else of_machine),
         "logs": limit_logs,
         "alerts": alerts.watch_events,
         "alerts chores": alerts.repeat_chores,

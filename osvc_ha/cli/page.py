@@ -158,6 +158,11 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     console.print(table)
     if document.get("containers"):
         console.print(_make_container_table(document["containers"]))
+    for project, progress in document.get("revisions", {}).items():
+        if progress["revision"]:
+            console.print(f"{project}: revision {progress['revision']}, by {progress['verb']} at {written(progress['time'])}")
+        if progress["failure"]:
+            console.print(f"{project}: its last change was taken back: {progress['failure']}")
     for project, facts in document.get("backups", {}).items():
         for name, text in facts.items():
             console.print(f"{project}: {name}: {text}")

@@ -8,12 +8,14 @@ from contextlib import suppress
 import click
 
 from osvc_ha.agents import service_login
-from osvc_ha.cluster.types import full_path
+from osvc_ha.cluster.imported import DATA
+from osvc_ha.cluster.types import Object, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 from osvc_ha.plugins.backups.password import provide_password
 from osvc_ha.plugins.terminal import options, shape
+lazy from osvc_ha.project.ledger.gate import admit_start
 
 
 @click.command()
@@ -42,6 +44,7 @@ def command(service: str, backups: bool, task: str, allowed: bool, forwarded: in
     if path.count("/") != 2 or path.split("/")[1] != "svc":
         raise ConfigError(f"{service}: not a service; write it as namespace/svc/name")
     if task == "write":
+        _admit_store(path, host)
         for line in service_login.prepare(path, host, allowed):
             click.echo(line)
     elif task == "forget":
@@ -52,6 +55,14 @@ def command(service: str, backups: bool, task: str, allowed: bool, forwarded: in
     else:
         password = _find_backup_password(service, host) or (provide_password(host) if backups else _shown(path, via, host))
         click.echo(json.dumps({"password": password}) if form == "json" else password, file=unfiltered_stdout())
+
+
+def _admit_store(path: str, host: Host) -> None:
+    """Each start of a store begins with --write. Only one of a project imports the project's code."""
+    with suppress(ObserveError):
+        config = service_login.Sec(path, host).config_of(path)
+        if DATA in config.get("env", {}):
+            admit_start(Object(path, (), {}, config=config), host)
 
 
 def _find_backup_password(name: str, host: Host) -> str:

@@ -30,6 +30,7 @@ from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.logins import find_silence, read_login, try_login
 from osvc_ha.plugins.terminal import options
+from osvc_ha.project.ledger.gate import admit_start
 
 EVERY = 0.3
 LOADING_SECONDS = 20.0
@@ -66,6 +67,7 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     cluster = read()
     system = load_system("application")
     service = cluster.object(needs.service)
+    admit_start(service, host)
     config = read_config(system, service)
     network = find_network(service)
     if network and not _has_members(cluster, service):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -21,6 +21,7 @@ from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.project.backup.settings import find_settings
+lazy from osvc_ha.project.apply.changing import Outcome, raise_failures
 
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 HERE = click.option("--here", is_flag=True, help="Work on this node, and not on the one that has the project's directory.")
@@ -28,11 +29,11 @@ CONTAINERS = click.argument("containers", metavar="[CONTAINER]...", nargs=-1)
 Command = Callable[..., Any]
 
 
-def go_on_at(node: str, here: bool, orders: Orders, *more: str) -> None:
-    """Run the current command on another living node, and exit. more: what keeps that node from passing it on."""
+def go_on_at(node: str, here: bool, orders: Orders) -> None:
+    """Run the current command on another living node, and exit."""
     if not here and node != orders.local and node in orders.read().alive():
         click.echo(f"{node} goes on", err=True)
-        click.get_current_context().exit(_pass_command(node, (*sys.argv[1:], *(more or ("--here",)))))
+        click.get_current_context().exit(_pass_command(node, (*sys.argv[1:], "--here")))
 
 
 def _pass_command(node: str, words: Sequence[str]) -> int:
@@ -43,9 +44,16 @@ def _pass_command(node: str, words: Sequence[str]) -> int:
     return code
 
 
-def spell_size(size: int) -> str:
-    """Return bytes for people."""
-    return f"{size / 2**30:.1f} GB" if size >= 2**30 else f"{size / 2**20:.1f} MB"
+def show_outcome(project: str, outcome: Outcome, form: str, document: Mapping[str, Any] = {}) -> None:
+    """Print the end of a change. NotConverged if steps are left."""
+    if form == "text" or not outcome.failures:
+        shape.show(form, {"messages": list(outcome.lines), **document, "revision": outcome.revision, "done": True}, outcome.lines)
+    raise_failures(project, outcome)
+
+
+def show_preview(lines: Sequence[str], form: str, document: Mapping[str, Any] = {}) -> None:
+    """Print what a change would do."""
+    shape.show(form, {**document, "messages": list(lines), "done": False}, [*lines, shape.UNCONFIRMED])
 
 
 def or_of_project(handler: Command, own: Sequence[str], shared: Sequence[str]) -> Callable[[Command], Command]:

@@ -17,7 +17,7 @@ HELP = {"-h", "--help"}
 # These need no cluster.
 LOCAL = ("completion", "man", "demo", "conformance")
 # Programs call these for their own node. The option sends them to another one, and the variable never does.
-OF_PROGRAMS = ("answer", "sent", "thaw", "hold", "receive", "prepare", "close-ports", "resource", "watch", "node")
+OF_PROGRAMS = ("answer", "sent", "thaw", "hold", "receive", "prepare", "catch-up", "close-ports", "resource", "watch", "node")
 OF_DRBD = ("drbd fence-peer", "drbd witness", "drbd check")
 # These change the very node that they run on, so no chance may choose it.
 OF_ONE_NODE = (*OF_PROGRAMS, "install", "apply", "drbd", "patroni backup")

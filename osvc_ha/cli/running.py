@@ -114,7 +114,7 @@ def restart(target: Target, containers: Sequence[str], seconds: int, yes: bool, 
     osvc-ha restart prod/svc/redis --yes
     osvc-ha restart gitea server --yes
 
-    A container stops, and a new one starts on its node. Members then run the programs that are installed now.
+    A container restarts on its node. Members then run the programs that are installed now.
     It ends at the first one that does not come back.
     """
     verbs.show(form, verbs.restart_instances(target, seconds, yes), yes)

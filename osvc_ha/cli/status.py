@@ -100,7 +100,9 @@ def command(
         unknown = not systems and reader.is_joining(cluster)
         if unknown and not document["reasons"]:
             document["reasons"] = [Reason("", cluster.local, JUST_STARTED)._asdict()]
-        return document, _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
+        is_behind = not systems and any(progress["left"] for progress in document.get("revisions", {}).values())
+        code = _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
+        return document, code or (NotConverged.exit_code if is_behind else 0)
 
     def text(document: dict[str, Any]) -> str:
         return listing.render_page(lambda console: page.fill_page(console, document, _describe_snapshot_time(reader.taken, host)))
@@ -127,6 +129,7 @@ def _add_projects(document: dict[str, Any], names: list[str], cluster: Cluster, 
     from osvc_ha.agents.orders import Orders
     from osvc_ha.project.backup.warnings import judge_backups
     from osvc_ha.project.containers import list_rows
+    from osvc_ha.project.progress import describe_progress
 
     named = [name for name in names if is_project(name, cluster)]
     paths = [path for name in named for path in list_members(name, cluster)]
@@ -134,6 +137,14 @@ def _add_projects(document: dict[str, Any], names: list[str], cluster: Cluster, 
         [row._asdict() for row in list_rows(paths, Orders(0, lambda line: None, host), only_to_show=True)] if paths else []
     )
     document["backups"] = {}
+    document["revisions"] = {}
+    for project in named if names else list_projects(cluster):
+        progress = describe_progress(project, bool(names), cluster, host)
+        document["revisions"][project] = progress._asdict()
+        document["reasons"] += (Reason(project, "", line)._asdict() for line in progress.left)
+        for path in list_members(project, cluster) if progress.left else ():
+            if document["states"].get(path) == "serving" and any(line.startswith(f"{path}: ") for line in progress.left):
+                document["states"][path] = "degraded"
     for project in named if names else list_projects(cluster):
         with suppress(HaError):
             verdict = judge_backups(project, cluster, host)

@@ -72,7 +72,7 @@ TASKS = {
 SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
 COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
 # Only programs call these.
-HANDLERS = ("thaw", "hold", "receive", "prepare", "close-ports")
+HANDLERS = ("thaw", "hold", "receive", "prepare", "catch-up", "close-ports")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "rotate-password")},
@@ -85,6 +85,7 @@ PLACES = {
     "exec": ("cli.executing", "command"),
     "rollback": ("cli.update", "rollback"),
     "hold": ("cli.thaw", "hold"),
+    "catch-up": ("cli.catch_up", "command"),
     "close-ports": ("cli.close_ports", "command"),
     "demo": ("lab.cli", "command"),
     "conformance": ("lab.conformance.cli", "command"),

@@ -18,6 +18,8 @@ ID = re.compile(r"(?:sha256:)?[0-9a-f]{64}\Z")
 SETTINGS = ("Cmd", "Entrypoint", "Env", "ExposedPorts", "Healthcheck", "Labels", "Shell", "StopSignal", "User", "Volumes", "WorkingDir")
 # The names that osvc_ha gives to images begin like this.
 OWN_NAMES = "osvc-ha-"
+# In a tag, before the digits of the only content that the tag ever means.
+PINNED = "--osvc-ha-"
 # Podman gives the second to what it builds.
 IN_NO_REGISTRY = (OWN_NAMES, "localhost/")
 
@@ -57,3 +59,8 @@ def parse_image(described: Mapping[str, Any]) -> Image:
 def strip_algorithm(image_id: str) -> str:
     """Return the digits of an id."""
     return image_id.removeprefix("sha256:")
+
+
+def strip_pin(reference: str) -> str:
+    """Return the name that an image has in Compose."""
+    return reference.partition(PINNED)[0]

@@ -10,6 +10,8 @@ ORIGINALS = "compose_originals"
 DATA = "compose_data"
 OWNER = "compose_owner"
 PARTS = "compose_parts"
+# In a store that a restore has given other directories: the end of their names.
+GENERATION = "compose_generation"
 # In an application: STOP_FIRST keeps two versions from running at once.
 UPDATE = "osvc.update"
 STOP_FIRST = "stop-first"
@@ -17,4 +19,4 @@ STOP_FIRST = "stop-first"
 ENTRYPOINT_WORDS = "osvc_ha.entrypoint_words"
 # In the service of a project's scheduled backups: whether they leave the cluster.
 OFF_SITE = "backup_off_site"
-MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS, DATA, OWNER, PARTS, OFF_SITE
+MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS, DATA, OWNER, PARTS, GENERATION, OFF_SITE

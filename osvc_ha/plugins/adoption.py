@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -61,6 +62,8 @@ class Adoption(NamedTuple):
     data to another image, or "". list_folders: where a node has data, if that is all that the store keeps. Otherwise has_data says
     whether there is anything, and discard deletes it while nothing runs. begins_alone: one member takes writes; else a majority does.
     resume: follows the start of the first member, before any client comes.
+    name_anew: (end of a name) -> the values of [env], beside the directory, that keep restored data apart from the data before it.
+    forget: deletes what other services know of data that is set aside.
     """
 
     choose_values: Callable[[str], Mapping[str, str]]
@@ -74,6 +77,8 @@ class Adoption(NamedTuple):
     discard: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
     begins_alone: bool = True
     resume: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
+    name_anew: Callable[[Any, str], Mapping[str, str]] = lambda config, generation: {}
+    forget: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
 
 
 def find_program(config: Any, names: Sequence[str], old: OldServer, host: Host) -> tuple[str, tuple[int, ...]]:
@@ -97,6 +102,11 @@ def keep_copy(config: Any, data: Path, host: Host) -> None:
     if (done := host.run(["sync", "--file-system", str(copy)], SYNC_SECONDS)).code:
         raise ApplyError(f"{copy}: is not on the disk: {done.words}; check the disk")
     host.move(copy, data)
+
+
+def rename_group(name: str, generation: str) -> str:
+    """Return the name that a group of servers has in a generation, whichever it has now."""
+    return re.sub(r"_r\d+\Z", "", name) + generation.replace(".", "_")
 
 
 def load_adoption(system: str) -> Adoption:

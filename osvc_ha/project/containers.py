@@ -9,10 +9,9 @@ from osvc_ha.agents.engines import open_engine, open_engine_for_command
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, name_container
-from osvc_ha.cluster.images import ID, strip_algorithm
+from osvc_ha.cluster.images import ID, strip_algorithm, strip_pin
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import OtherRelease, Unreached, answerable
@@ -86,18 +85,6 @@ def _find_container(host: Host, engine: str, name: str) -> ContainerDetails | No
     return open_engine(engine, host).find_container(name)
 
 
-@answerable
-def start_containers(host: Host, names: list[str], seconds: float) -> None:
-    """Start containers of Docker."""
-    Docker(host, seconds).start_containers(*names)
-
-
-@answerable
-def stop_containers(host: Host, names: list[str], seconds: float) -> None:
-    """Stop containers of Docker."""
-    Docker(host, seconds).stop_containers(*names)
-
-
 def list_rows(paths: Sequence[str], orders: Orders, only_to_show: bool = False) -> list[Row]:
     """Ask the engines of the nodes that run these services. only_to_show: a node of another release is no error, but UNKNOWN."""
     cluster = orders.read()
@@ -129,7 +116,7 @@ def _list_own_containers(host: Host, engine: str) -> dict[str, Listed]:
 
 def summarise_container(container: ContainerDetails) -> Listed:
     """Return the image and the health of a container, as a row shows them."""
-    image = strip_algorithm(container.image)[:SHORT_ID] if ID.match(container.image) else container.image
+    image = strip_algorithm(container.image)[:SHORT_ID] if ID.match(container.image) else strip_pin(container.image)
     if container.status in ("exited", "restarting"):
         return Listed(image, f"{container.status} with {container.exit_code}")
     return Listed(image, (container.health or "running") if container.is_running else container.status)
@@ -138,7 +125,7 @@ def summarise_container(container: ContainerDetails) -> Listed:
 def _list_own_rows(service: Object, cluster: Cluster, listed: dict[tuple[str, str], Listing]) -> Iterator[Row]:
     nodes = list_nodes(service, cluster)
     for container in list_containers(service):
-        wanted = filled(service.config[container.rid].get("image", ""), service)
+        wanted = strip_pin(filled(service.config[container.rid].get("image", ""), service))
         for node in nodes or [""]:
             known = listed.get((node, container.engine), {})
             found = Listed(wanted, UNKNOWN) if known is None else known.get(container.name, Listed(wanted, "not running"))

@@ -99,6 +99,10 @@ class Filling:
         sizes = (node_files.measure_trees(self._orders.host, [source]) for source in self.sources.values() if source)
         return sum(sum(size.values()) for size in sizes)
 
+    def list_original_folders(self) -> list[str]:
+        """Return those originals that are folders, without links."""
+        return [path for path in self._originals.values() if path and os.path.isdir(path)]
+
     def _measure_copy(self, node: str) -> int:
         """Return the bytes that a node has got. That is only for the progress, so a silent node has none."""
         directory = os.path.dirname(data_of(self.path))
@@ -196,9 +200,10 @@ class Filling:
     def await_standbys(self) -> None:
         """Wait until the other nodes have the files. ApplyError as soon as a sender fails for good."""
         orders = self._orders
-        service = self._orders.read().object(self.path)
+        cluster = orders.read()
+        service = cluster.object(self.path)
         active = next(iter(service.placed()), None)
-        lacking = [node for node in service.scope if node != active]
+        lacking = [node for node in service.scope if node != active and node in cluster.alive()]
 
         def have_files() -> bool:
             if active and way_of(service.config) in SENT:

@@ -56,7 +56,7 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> list[str]:
                 found.append(f"{path}: its files need {room / 2**20:.0f}M, and the size is {size}; choose a larger one")
             room = 0 if path in cluster.objects and way_of(cluster.objects[path].config) else bytes_of(size)
         nodes = filling.folder["env"]["nodes"].split() if size else cluster.alive()
-        for node in nodes:
+        for node in (node for node in nodes if node in needed):
             needed[node] += room
             users[node].append(filling)
     used_nodes = [node for node in users if users[node]]

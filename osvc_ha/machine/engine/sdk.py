@@ -48,6 +48,11 @@ class Docker(Engine):
             ids = [entry["Id"] for entry in api.containers(all=True, quiet=True, filters={"label": list(labels)})]
         return list(map(parse_container, self._inspect_all("container", ids)))
 
+    def list_running_labels(self) -> dict[str, dict[str, str]]:
+        """Map the name of each running container to its labels, with one call."""
+        with self._calling("list its containers") as api:
+            return {name.lstrip("/"): entry.get("Labels") or {} for entry in api.containers() for name in entry["Names"]}
+
     def start_containers(self, *names: str) -> None:
         """Start containers that exist, in this order. One that fails does not hold up the others."""
         failures = []

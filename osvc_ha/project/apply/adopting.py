@@ -24,7 +24,6 @@ from osvc_ha.cluster.node_ports import label_private
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.stores import KINDS, store_listeners, store_of
 from osvc_ha.machine import node_files
-from osvc_ha.machine.connect import reach
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
 from osvc_ha.machine.node_files import LONGEST
@@ -38,21 +37,25 @@ from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
 from osvc_ha.plugins.logins import find_silence
 from osvc_ha.project.translate.own_image import AdoptedStore, merge_run_args
 
-from . import reading
 from .deploying import Deployment
+from .generations import choose_generation, read_planned_config
 
 
 class StoreAdoption:
-    """Moves the data of one store. server: what the engine knows of its old container, which runs."""
+    """Moves the data of one store. server: what the engine knows of its old container, which runs.
 
-    def __init__(self, path: str, store: AdoptedStore, server: ContainerDetails, orders: Orders) -> None:
+    values: what its [env] gets. beside: those values that give it other directories, while it serves from its present ones.
+    """
+
+    def __init__(self, path: str, store: AdoptedStore, server: ContainerDetails, beside: Mapping[str, str], orders: Orders) -> None:
         self.path = path
         self.server = server
+        self.is_beside = bool(beside)
         self._orders = orders
         self._store = store
         self._name = store.container.name
         self._adoption = load_adoption(KINDS[store.kind].system)
-        self._config = read_store_config(path, store, orders)
+        self._config = read_planned_config(orders.read().object(path), store.kind, beside)
         self._mark = Mark(path, "store", orders.host)
         self._begun = 0.0
         note(store.password)
@@ -70,6 +73,11 @@ class StoreAdoption:
         except (ValueError, TypeError, LookupError, AttributeError) as error:
             # A container may answer anything.
             raise ConfigError(f"{self._name} cannot be adopted: its answer cannot be read ({type(error).__name__}). {other}") from error
+        self.values = {**({} if beside else _close_ports(store)), **self._survey.values, **self._describe_data(), **beside}
+
+    def obey(self, orders: Orders) -> None:
+        """Work with these orders from now on."""
+        self._orders = orders
 
     def rehearse(self) -> list[str]:
         """Check what the move needs, and return what it would do. Nothing is copied."""
@@ -84,7 +92,8 @@ class StoreAdoption:
         return [f"would get a copy of {source}, {size >> 20} MB", *self._survey.notes]
 
     def _list_nodes(self) -> Sequence[str]:
-        return self._orders.read().object(self.path).scope
+        cluster = self._orders.read()
+        return [node for node in cluster.object(self.path).scope if node in cluster.alive()]
 
     def _refuse_other_data(self) -> None:
         orders = self._orders
@@ -93,7 +102,7 @@ class StoreAdoption:
         def has_files(node: str) -> bool:
             return bool(folders) and orders.reach(node).ask(node_files.has_entries, folders)
 
-        if self._mark.read():
+        if self._mark.read() or self.is_beside:
             return
         if any(of_each(has_files, self._list_nodes()).values()) or self._adoption.has_data(self._config, orders.read(), orders.host):
             raise UnsafePlan(f"it has data already, which may be newer; purge {self.path} and delete {self._config.directory} on all nodes")
@@ -101,6 +110,9 @@ class StoreAdoption:
     def clear(self) -> None:
         """Delete what an unfinished import has left, and give the nodes what the store's start needs."""
         orders = self._orders
+        if self.is_beside:
+            self._config = read_planned_config(orders.read().object(self.path), self._store.kind, self.values)
+            return
         self._refuse_other_data()
         orders.freeze(self.path)
         if self._mark.read():
@@ -109,7 +121,7 @@ class StoreAdoption:
         self._adoption.discard(self._config, orders.read(), orders.host)
         folders = (*self._adoption.list_folders(self._config), Path(self._config.directory, COPY))
         of_each(lambda node: orders.reach(node).ask(node_files.remove_trees, list(map(str, folders))), self._list_nodes())
-        change_values(self.path, {**_close_ports(self._store), **self._survey.values, **self._describe_data()}, orders)
+        change_values(self.path, self.values, orders)
         self._config = read_store_config(self.path, self._store, orders)
         orders.run([PROGRAM, "password", self.path, "--write"])
         for file, text in self._survey.files.items():
@@ -170,7 +182,14 @@ def plan_adoption(deployment: Deployment, path: str) -> StoreAdoption:
         raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
     if not server or not server.is_running:
         raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
-    return StoreAdoption(path, store, server, deployment.orders)
+    beside = {}
+    if path in deployment.replaced:
+        service = deployment.orders.read().object(path)
+        beside = {
+            **choose_generation(service, store.kind, deployment.result.choices.generation),
+            "image": choose_image(path, store, deployment),
+        }
+    return StoreAdoption(path, store, server, beside, deployment.orders)
 
 
 def escape_controls(text: str) -> str:
@@ -216,7 +235,8 @@ def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
         run_rsync(file, folder, name, node, orders, *options)
         orders.reach(node).ask(node_files.flush_files, [Path(file), Path(folder)])
 
-    of_each(copy, set(orders.read().object(path).scope) - {orders.local})
+    cluster = orders.read()
+    of_each(copy, {*cluster.object(path).scope} & {*cluster.alive()} - {orders.local})
 
 
 def _close_ports(store: AdoptedStore) -> dict[str, str]:
@@ -225,11 +245,13 @@ def _close_ports(store: AdoptedStore) -> dict[str, str]:
     return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
 
 
-def _choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str:
+def choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str:
     """A store keeps its id for as long as the image is the same, so a build without a change restarts no member."""
     orders = deployment.orders
     server = deployment.server_of(store.container) if path in deployment.stores else None
-    image = images.read_image_id(DOCKER, server.image_id if server else store.container.image, orders)
+    image = images.read_image_id(
+        DOCKER, server.image_id if server else deployment.image_ids.get(store.container.image, store.container.image), orders
+    )
     if not image:
         name = store.container.name
         raise ConfigError(f"services.{name}: a build has deleted the image that its container runs; run `docker compose up -d {name}`")
@@ -243,40 +265,20 @@ def _choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str
 
 def choose_values(path: str, store: AdoptedStore, deployment: Deployment) -> dict[str, str]:
     """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
-    orders = deployment.orders
-    image = _choose_image(path, store, deployment)
-    images.copy_image(DOCKER, image, set(orders.read().alive()) - {orders.local}, orders, is_for_store=True)
+    image = choose_image(path, store, deployment)
     return {**load_adoption(KINDS[store.kind].system).choose_values(path), **_close_ports(store), **store.values, "image": image}
 
 
-def initialise_server(store: AdoptedStore, files: Sequence[Path], deployment: Deployment) -> None:
-    """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
+def choose_changes(path: str, store: AdoptedStore, deployment: Deployment) -> dict[str, str]:
+    """Return the project's image and limits for a store that exists. UnsafePlan for an image that its data does not allow."""
     orders = deployment.orders
-    name = store.container.name
-    orders.say(f"starting {name} under Compose, so that it makes or opens its data")
-    reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
-    started = Deployment(deployment.result, orders).server_of(store.container)
-
-    def listens() -> bool:
-        server = Docker(orders.host).find_container(started.id) if started else None
-        if not server or not server.is_running or server.restart_count:
-            raise ApplyError(f"{name} has ended while it made its data; see `docker compose logs {name}`, and delete that data")
-        with suppress(OSError), reach(*_locate_server(server, store), 1.0):
-            return True
-        return False
-
-    if not orders.host.wait(listens, orders.seconds, 1.0):
-        raise NotConverged(f"{name} takes no connection after {orders.seconds:g} s; when it does, go on with `osvc-ha import data`")
-
-
-def update_store(path: str, store: AdoptedStore, image: str, orders: Orders) -> bool:
-    """Give an existing store the project's image and limits, and return whether it had others. UnsafePlan for an unfit image."""
     config = read_store_config(path, store, orders)
-    adoption = load_adoption(KINDS[store.kind].system)
-    if config.image != image and (refusal := adoption.judge_image(config, image, orders.read(), orders.host)):
+    image = choose_image(path, store, deployment)
+    is_other = config.image != image and path not in deployment.stores
+    if is_other and (refusal := load_adoption(KINDS[store.kind].system).judge_image(config, image, orders.read(), orders.host)):
         first = spelled(orders.agent, "service_set", f"env.image={image}", path=path)
         raise UnsafePlan(f"{path} keeps its image, because {store.container.image} needs more than a restart. Run `{first}`. {refusal}")
-    return change_values(path, {"image": image, "run_args": " ".join(merge_run_args(config.run_args, store.run_args))}, orders)
+    return {"image": image, "run_args": " ".join(merge_run_args(config.run_args, store.run_args))}
 
 
 def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
@@ -299,8 +301,10 @@ def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
 
 def _list_first_nodes(path: str, store: AdoptedStore, orders: Orders) -> list[str]:
     """Return the nodes without which an adopted store takes no write, the one with the data first."""
-    others = [node for node in orders.read().object(path).scope if node != orders.local]
-    return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
+    cluster = orders.read()
+    scope = cluster.object(path).scope
+    others = [node for node in scope if node != orders.local and node in cluster.alive()]
+    return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else len(scope) // 2]]
 
 
 def start_members(path: str, store: AdoptedStore, orders: Orders, beside: Executor) -> Future[object]:
@@ -333,20 +337,3 @@ def stop_members(path: str, store: AdoptedStore, orders: Orders) -> None:
     """Stop those members, the leader last."""
     for node in reversed(_list_first_nodes(path, store, orders)):
         orders.act(path, "stop_instance", node)
-
-
-def list_unfinished(deployment: Deployment) -> list[str]:
-    """Return the adopted stores that do not run on all of their nodes."""
-    cluster = deployment.orders.read()
-    adopted = map(cluster.object, deployment.result.stores)
-    return [service.path for service in adopted if set(service.scope) - set(service.placed())]
-
-
-def list_resting(deployment: Deployment) -> Iterator[str]:
-    """Yield the adopted stores that an earlier run has left with too few members to serve."""
-    orders = deployment.orders
-    for path in list_unfinished(deployment):
-        placed = orders.read().object(path).placed()
-        needed = _list_first_nodes(path, deployment.result.stores[path], orders)
-        if set(placed) < set(needed) and set(placed) <= {orders.local}:
-            yield path

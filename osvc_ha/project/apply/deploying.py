@@ -1,53 +1,69 @@
-"""What the cluster has of an import, and the steps that disturb nothing that runs. Each step may be repeated."""
+"""What an import finds on this node: the containers of Compose, and the data that has not moved into the cluster yet."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping
 
 from osvc_ha.admin.operations import images
-from osvc_ha.admin.operations.filling import Filling, Mark
-from osvc_ha.agents.orders import AT_ONCE, Orders
-from osvc_ha.agents.sources.images import find_image
-from osvc_ha.cluster.bindings import bindings_of
-from osvc_ha.cluster.imported import DIGEST, FOLDERS
-from osvc_ha.cluster.types import Sections
-from osvc_ha.machine import node_files
+from osvc_ha.admin.operations.filling import Filling
+from osvc_ha.agents.orders import Orders
+from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.engine.values import DOCKER, ContainerDetails
-from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
-from osvc_ha.project.apply.versions import Version, read_version
+from osvc_ha.project.plan.revision import Revision, name_moved
 from osvc_ha.project.translate.containers import SYSTEM, Container
-from osvc_ha.project.translate.project import digest
 from osvc_ha.project.translate.services import Import, Service, deployed
 
-MOVED = "moved"
+from .sources import Source
 
 
 class Deployment:
-    """Knows what the cluster has of an import, and what is still on this node.
+    """Knows what has to move. current: the revision that counts. restored: a source -> the folder with its data from a backup.
 
     old: the containers of Compose, by service. folders: service -> name -> original, of those that are not replicated yet.
-    stores: those whose data has not moved yet. unborn: those that keep their image, and have never run.
+    stores: those that get their data now. replaced: those of them that serve other data meanwhile.
+    servers: the containers that have made or opened such data, in place of Compose's. image_ids: name -> the image in place of this node's.
     """
 
-    def __init__(self, result: Import, orders: Orders) -> None:
+    def __init__(
+        self, source: Source, result: Import, current: Revision | None, orders: Orders, restored: Mapping[str, str] | None = None
+    ) -> None:
+        self.source = source
         self.result = result
+        self.current = current
         self.orders = orders
-        self._host = orders.host
+        self.is_restore = restored is not None
+        self.servers: dict[str, ContainerDetails] = {}
+        self.image_ids: Mapping[str, str] = {}
+        self._restored = restored or {}
         self._docker = Docker(orders.host, orders.seconds)
-        self.earlier = deployed(result.project, result.choices, orders.read())
+        cluster = orders.read()
+        self.earlier = deployed(result.project, result.choices, cluster)
+        self.moved = [entry for entry in current.moved if self._is_kept(entry.partition(":")[0])] if current else []
         self.old = self._old_containers()
         self.folders = {service.group.path: found for service in result.services if (found := dict(self._new_folders(service)))}
+        self.stores = {path: store for path, store in result.stores.items() if path not in self.moved or self.is_restore}
+        self.replaced = [path for path in self.stores if path in self.moved]
+        self._refuse_other_node()
         configs = {service.group.path: service.folder for service in result.services}
         self.fillings = [Filling(path, configs[path], sources, orders) for path, sources in self.folders.items()]
-        bound = {binding.store for service in self.earlier.values() for binding in bindings_of(service)[0]}
-        unbound = {path: store for path, store in result.stores.items() if path not in bound and not self._has_moved(path, "store")}
-        self.stores = {path: store for path, store in unbound.items() if self.server_of(store.container) or self._has_data(store.container)}
-        self.unborn = [store for path, store in unbound.items() if path not in self.stores]
-        if (self.folders or unbound or not self.earlier) and orders.local != result.choices.home:
-            raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
+
+    def _is_kept(self, path: str) -> bool:
+        """The agents forget a service whose nodes are all down. Any other that they lack has been removed, with its data."""
+        cluster = self.orders.read()
+        return path in cluster.objects or len(cluster.alive()) < len(cluster.nodes)
+
+    def _refuse_other_node(self) -> None:
+        home = self.result.choices.home
+        record = self.current.record if self.current else None
+        staying = {place.source for place in record.places if not place.service} if record else set()
+        new = [source for group in self.result.groups for source, name in group.folders.items() if name in self.folders.get(group.path, ())]
+        new += (mount.source for store in self.stores.values() for mount in store.container.mounts if mount.writable)
+        has_data_at_home = (record is None and bool(self.folders or self.stores)) or self.current is None or staying & {*new}
+        if has_data_at_home and self.orders.local != home and not self.is_restore:
+            raise UnsafePlan(f"{home} may have data that has not moved yet; run this there, or add --home {self.orders.local}")
 
     def _old_containers(self) -> dict[str, list[ContainerDetails]]:
         found: dict[str, list[ContainerDetails]] = {}
@@ -62,20 +78,51 @@ class Deployment:
 
     def server_of(self, container: Container) -> ContainerDetails | None:
         """Return what the engine knows of a store's old container. An earlier import may have kept it."""
+        if container.name in self.servers or self.is_restore:
+            return self.servers.get(container.name)
         ours = self._docker.find_container(f"{self.result.choices.namespace}.{container.name}")
         return ours or next(iter(self.old.get(container.name, ())), None)
 
-    def _has_moved(self, path: str, part: str) -> bool:
-        """The mark of an interrupted move is void once Compose runs again."""
-        return Mark(path, part, self._host).read() == MOVED and not self.running(False)
+    def has_server(self, path: str) -> bool:
+        """Has a store that gets its data a container or files for that? Otherwise it is new, and its image has to make the data."""
+        container = self.stores[path].container
+        return self.server_of(container) is not None or (not self.is_restore and self._has_data(container))
 
     def find_original(self, source: str) -> str:
-        """Return where this node has a folder or a volume; "" if it has none."""
+        """Return where this node has the data of a folder or a volume; "" if it has none."""
+        if source in self._restored:
+            return self._restored[source]
+        if source in self.result.project.files:
+            return self.source.locate(source)
+        return "" if self.is_restore else self._find_on_node(source)
+
+    def _find_on_node(self, source: str) -> str:
         if not source.startswith("/"):
             volume, slash, inside = source.partition("/")
             root = self._docker.list_volumes().get(volume, "")
             source = root and root + slash + inside
         return source if os.path.exists(source) else ""
+
+    def find_mounted(self, source: str) -> str:
+        """Return where this node has a folder of which each node gets a copy; "" if it has none."""
+        if source.startswith("/"):
+            return self.source.locate(source)
+        for volume, folder in self._restored.items():
+            if f"{source}/".startswith(f"{volume}/"):
+                return folder + source.removeprefix(volume)
+        return self._find_on_node(source)
+
+    def locate_staying(self, source: str, is_written: bool) -> str:
+        """Return the path of data that stays on the project's home; "" if there is none."""
+        record = self.current.record if self.current else None
+        known = next((place.current for place in record.places if place.source == source and not place.service), "") if record else ""
+        if self.orders.local != self.result.choices.home:
+            return known or (source if source.startswith("/") and is_written else "")
+        if is_written and not self._find_on_node(source):
+            # Its container's first start makes it.
+            return source if source.startswith("/") else self._docker.create_volume(source)
+        found = self._find_on_node(source)
+        return found and os.path.realpath(found)
 
     def _has_data(self, container: Container) -> bool:
         mounts = (mount for mount in container.mounts if mount.is_data and mount.writable and "initdb" not in mount.target)
@@ -83,9 +130,8 @@ class Deployment:
 
     def _new_folders(self, service: Service) -> Iterator[tuple[str, str]]:
         group = service.group
-        known = self.earlier[group.path].env.get(FOLDERS, "").split() if group.path in self.earlier else ()
         for source, name in group.folders.items() if group.way else ():
-            if name not in known and not self._has_moved(group.path, f"folder.{name}"):
+            if name_moved(group.path, name) not in self.moved:
                 yield name, self.find_original(source)
 
     def running(self, stores: bool) -> list[ContainerDetails]:
@@ -113,68 +159,38 @@ class Deployment:
     def waits(self) -> bool:
         """Data has to move, or containers of Compose have to stop, before the services may start."""
         originals = (source for sources in self.folders.values() for source in sources.values())
-        return bool(self.stores or self.running(False) or self.running_proxy() or any(originals))
+        return bool(any(map(self.has_server, self.stores)) or self.running(False) or self.running_proxy() or any(originals))
 
-    def supply_images(self) -> None:
-        """Give each node the images of this one."""
-        others = [node for node in self.orders.read().alive() if node != self.orders.local]
-        supplied: set[str] = set()
-        for group in (service.group for service in self.result.services):
-            for container in group.containers:
-                self._supply(container, [] if group.pinned or container.image in supplied else others)
-                supplied.update(() if group.pinned else [container.image])
-        for store in self.result.stores.values():
-            self._supply(store.container, others, is_for_store=True)
-        if self.result.proxy:
-            self._supply(self.result.proxy.container, others)
+    def list_containers(self) -> list[Container]:
+        """Return all containers that the import takes."""
+        result = self.result
+        own = [container for group in result.groups for container in group.containers]
+        return own + [one.container for one in (*result.stores.values(), result.proxy) if one]
 
-    def _supply(self, container: Container, nodes: list[str], is_for_store: bool = False) -> None:
-        image = container.image
+    def pull_images(self) -> None:
+        """Let this node have each image. ConfigError for one that cannot serve."""
         orders = self.orders
-        if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
-            raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
-        images.pull_missing_image(DOCKER, image, orders)
-        system = [f"--volume={mount.source}:{mount.target}:ro" for mount in container.mounts if SYSTEM.match(mount.source)]
-        needs_shell = container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD"
-        if needs_shell and self._docker.run_isolated(image, system, ["/bin/sh", "-c", ":"]).code == 127:
-            raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
-        images.copy_image(DOCKER, image, nodes, orders, is_for_store)
+        checked = set[str]()
+        for container in self.list_containers():
+            for name in (name for name in container.images if name not in self.image_ids and name not in checked):
+                if name == container.image and "build" in container.fields and not images.read_image_id(DOCKER, name, orders):
+                    raise ConfigError(f"services.{container.name}: its image {name} is not built; run `docker compose build`")
+                images.pull_missing_image(DOCKER, name, orders)
+                checked.add(name)
 
-    def read_versions(self) -> list[Version]:
-        """Return what runs of each service that is about to change. Call this before ``store_objects``."""
-        objects = {service.group.path: service.objects for service in self.result.services}
-        now = self._host.now()
-        paths = [path for path in self.find_changed_configs() if path in self.earlier and DIGEST in self.earlier[path].env]
-        return list(
-            of_each(lambda path: read_version(self.earlier[path], objects.get(path, {}), now, self.orders), paths, AT_ONCE).values()
-        )
-
-    def store_objects(self) -> None:
-        """Write the cfg and sec objects."""
-        objects = {path: values for service in self.result.services for path, values in service.objects.items()}
-        self.orders.for_each(lambda orders, path: orders.store(path, objects[path]), objects, "storing files and secrets")
-
-    def find_changed_configs(self) -> dict[str, Sections]:
-        """Return the configs of the services with containers that are new or have changed."""
-        objects = self.orders.read().objects
-        proxy = self.result.proxy
-        containers = {service.group.path: service.group.containers for service in self.result.services}
-        containers.update({proxy.path: [proxy.container]} if proxy else {})
-        configs = {path: self._with_images(config, containers[path]) for path, config in self.result.configs.items() if path in containers}
-        return {path: new for path, new in configs.items() if path not in objects or objects[path].env.get(DIGEST) != new["env"][DIGEST]}
-
-    def make_pinned_folders(self, path: str) -> None:
-        """Make the missing folders of a service that stays on its node or runs on every one, as Compose would."""
-        for group in (group for group in self.result.groups if group.path == path and not group.moves):
-            nodes = self.orders.read().alive() if group.everywhere else [self.result.choices.home]
-            mounts = (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data)
-            sources = sorted({mount.source for mount in mounts} - group.carried.keys())
-            for node in nodes if sources else ():
-                self.orders.reach(node).ask(node_files.make_folders, sources)
-
-    def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
-        """An image with other files or settings is a change too."""
-        env = config["env"]
-        found = (find_image(DOCKER, container.image, self._host) for container in containers)
-        identities = (image.identity if image else "" for image in found)
-        return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *identities)), 16)}}
+    def refuse_without_shell(self, revision: Revision) -> None:
+        """Raise ConfigError for a changed container whose health check needs a shell that its image lacks."""
+        tried = set[str]()
+        for group in self.result.groups:
+            known = self.earlier.get(group.path)
+            if known and known.env.get(DIGEST) == revision.services[group.path].version:
+                continue
+            for container in group.containers:
+                image = self.image_ids.get(container.image, container.image)
+                system = [f"--volume={mount.source}:{mount.target}:ro" for mount in container.mounts if SYSTEM.match(mount.source)]
+                if container.fields.get("healthcheck", {}).get("test", [""])[0] != "CMD" or (image in tried and not system):
+                    continue
+                tried.update(() if system else [image])
+                if self._docker.run_isolated(image, system, ["/bin/sh", "-c", ":"]).code == 127:
+                    remedy = "move the check into the image"
+                    raise ConfigError(f"services.{container.name}.healthcheck: {container.image} has no /bin/sh to run it; {remedy}")

@@ -6,33 +6,37 @@ The folder for git has no checksum of them, because one would let anybody test g
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+import stat
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from osvc_ha.admin.operations.folders import data_of
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.imported import FOLDERS, ORIGINALS
-from osvc_ha.cluster.types import Object
 from osvc_ha.machine import node_files
 from osvc_ha.machine.database_files import walk_folder
-from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
-from osvc_ha.project.translate.services import Import, Service
+from osvc_ha.machine.untrusted import walk_entries
+from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.project.plan.revision import Service, name_moved
+from osvc_ha.project.translate.containers import is_within
+from osvc_ha.project.translate.groups import Group
+from osvc_ha.project.translate.services import Import
 
 CARRIED = "--deploy gives it to the service"
 
 
 def describe_edits(result: Import, since: float) -> list[str]:
     """Return a sentence for each mounted file or folder that has changed after this time."""
-    sources = {pair for service in result.services for pair in _list_sources(service, result)}
+    sources = {pair for group in result.groups for pair in _list_sources(group, result)}
     files = (source.get("file") for kind in ("configs", "secrets") for source in result.project.document.get(kind, {}).values())
     copies = (copy.source for copy in (result.proxy.copies.values() if result.proxy else ()) if copy.source.startswith("/"))
     sources.update((source, CARRIED) for source in (*files, *copies) if source)
     return [f"{source} has changed since the last import; {effect}" for source, effect in sorted(sources) if _has_changed(source, since)]
 
 
-def _list_sources(service: Service, result: Import) -> Iterator[tuple[str, str]]:
+def _list_sources(group: Group, result: Import) -> Iterator[tuple[str, str]]:
     """Yield each mount with the way in which an edit takes effect."""
-    group = service.group
     project = result.project
     for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
         source = mount.source
@@ -52,29 +56,60 @@ def _has_changed(source: str, since: float) -> bool:
     return False
 
 
-def carry_edits(result: Import, earlier: Mapping[str, Object], orders: Orders) -> None:
+def find_conflicts(path: str, service: Service, orders: Orders) -> Iterator[str]:
+    """Yield a sentence for each edited single file whose replicated copy cannot take the edit."""
+    for name, node, found, before, now in _list_edited(path, service, orders):
+        copy = f"{data_of(path)}/{name}"
+        if not node:
+            yield f"{name} was edited, and {path} runs nowhere to take that edit; run `osvc-ha start {path} --yes` first"
+        elif found not in (before, now):
+            yield f"{name} was edited, and {path} has written to its copy too; make the original equal to {copy} on {node}"
+
+
+def carry_edits(path: str, service: Service, orders: Orders) -> None:
     """Replace the replicated copy of each edited file that is mounted without :ro. What the application has written there stays."""
-    for service in (service for service in result.services if service.group.way and service.group.path in earlier):
-        group = service.group
-        deployed = earlier[service.group.path]
-        before, now = (dict(pair.split(":") for pair in env.get(ORIGINALS, "").split()) for env in (deployed.env, service.config["env"]))
+    for name, node, found, before, now in _list_edited(path, service, orders):
+        copy = f"{data_of(path)}/{name}"
+        if node and found == before and name in service.originals:
+            orders.say(f"{path}: {copy} gets its edit")
+            _overwrite(copy, service.originals[name], node, orders)
+            # The change may still fail, and its undoing must not take this text for the application's.
+            sums = {**_read_sums(orders.read().object(path).env), name: now}
+            orders.set_values(path, {ORIGINALS: " ".join(map(":".join, sums.items()))})
+
+
+def _read_sums(env: Mapping[str, str]) -> dict[str, str]:
+    return {name: total for name, _, total in (pair.partition(":") for pair in env.get(ORIGINALS, "").split())}
+
+
+def _list_edited(path: str, service: Service, orders: Orders) -> Iterator[tuple[str, str, str, str, str]]:
+    """Yield each such file's name and node, and the checksums of its copy, of the deployed original, and of the new one."""
+    deployed = orders.read().objects.get(path)
+    if deployed is None:
+        return
+    before = _read_sums(deployed.env)
+    node = next(iter(deployed.placed()), "")
+    for name, now in _read_sums(service.config["env"]).items():
+        if name in deployed.env.get(FOLDERS, "").split() and before.get(name) != now and (node or name in before):
+            found = _hash_copy(f"{data_of(path)}/{name}", node, orders)[: len(now)] if node else ""
+            yield name, node, found, before.get(name, ""), now
+
+
+def find_lost_edits(result: Import, moved: Collection[str], since: float, orders: Orders) -> Iterator[str]:
+    """Yield a sentence for each file that was edited in the original of a replicated folder, which no container sees any more."""
+    cluster = orders.read()
+    for group in (group for group in result.groups if group.way and group.path in cluster.objects):
+        node = next(iter(cluster.object(group.path).placed()), "")
         for source, name in group.folders.items():
-            if name not in now or name not in deployed.env.get(FOLDERS, "").split() or before.get(name) == now[name]:
+            if not node or name_moved(group.path, name) not in moved or not is_within(source, result.project.directory):
                 continue
-            if not (node := next(iter(deployed.placed()), "")):
-                if name not in before:
-                    continue
-                raise UnsafePlan(f"{source} was edited, and {group.path} runs nowhere to take that edit; run `om {group.path} start` first")
-            copy = group.locate_copy(source)
-            found = _hash_copy(copy, node, orders)[: len(now[name])]
-            if found == before.get(name):
-                orders.say(f"{group.path}: {copy} gets the edit of {source}")
-                _overwrite(copy, result.project.files[source].text, node, orders)
-                # The deploy may still fail, and the next one must not take this text for the application's.
-                before[name] = now[name]
-                orders.set_values(group.path, {ORIGINALS: " ".join(map(":".join, before.items()))})
-            elif found != now[name]:
-                orders.say(f"! {source} is not copied, because {group.path} may have written to its copy; edit {copy} on {node}")
+            for inside, facts in walk_entries(Path(source)):
+                file = f"{source}/{inside}"
+                copy = group.locate_copy(file)
+                is_edited = stat.S_ISREG(facts.st_mode) and facts.st_mtime > since
+                if is_edited and _hash_copy(file, orders.local, orders) != _hash_copy(copy, node, orders):
+                    remedy = f"copy it to {copy} on {node}, or mount it with :ro, so that each update carries it"
+                    yield f"{file} was edited, and {group.path} has its own data in that folder; {remedy}"
 
 
 def _hash_copy(path: str, node: str, orders: Orders) -> str:

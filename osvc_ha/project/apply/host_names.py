@@ -11,7 +11,7 @@ from osvc_ha.cluster.host_names import KEYWORD, is_from_docker, read_host_names
 from osvc_ha.cluster.projects import list_imported
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.project.records import Record
+from osvc_ha.project.plan.record import Record
 
 FILE = "compose.hostnames.yaml"
 HEAD = "# Written by osvc-ha. These containers may keep their data under their host names, as RabbitMQ does.\n"

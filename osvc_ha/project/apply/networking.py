@@ -7,14 +7,12 @@ import shutil
 from collections.abc import Iterator
 from functools import partial
 
-from osvc_ha.admin.operations.undoing import Undoing
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.cluster import Source
-from osvc_ha.cluster import bindings
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.imported import DIGEST
-from osvc_ha.cluster.networks import PORT
-from osvc_ha.cluster.types import Sections
+from osvc_ha.cluster.networks import PORT, read_table
+from osvc_ha.cluster.types import Object, Sections
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.parallel import of_each
@@ -24,6 +22,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.translate.network import Network, list_tables
 
 from .deploying import Deployment
+from .pausing import start_frozen
 
 PACKAGES = {"nft": "nftables", "dnsmasq": "dnsmasq-base", "iptables": "iptables", "haproxy": "haproxy"}
 # A node may still be making its tunnels.
@@ -94,38 +93,32 @@ def list_outsiders(deployment: Deployment) -> Iterator[str]:
             yield f"! the project and {', '.join(others)} will no longer reach each other on the network {name}; {remedy}"
 
 
-def start_network(network: Network, orders: Orders) -> None:
-    """Run the service on every node, and try its tunnels. Nothing else notices that.
-
-    A new one has no bindings yet, because those tell the next run that a store's data has moved.
-    """
-    if (table := list_tables(orders.read()).get(network.path)) is None or table.subnet != network.table.subnet:
-        earlier = orders.read().objects.get(network.path)
-        env = {key: value for key, value in network.config["env"].items() if key != DIGEST and not key.startswith(bindings.PREFIX)}
-        env.update({key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(bindings.PREFIX)})
-        orders.stop_and_configure(network.path, {**network.config, "env": env})
-    orders.start(network.path)
+def start_network(path: str, config: Sections, orders: Orders) -> None:
+    """Run the service on every node, and try its tunnels. Nothing else notices that. One that runs keeps its config."""
+    wanted = read_table(Object(path, (), {}, config=config))
+    table = list_tables(orders.read()).get(path)
+    if table is None or table.subnet != wanted.subnet:
+        orders.stop_and_configure(path, config)
+    elif orders.read().object(path).placed() and table.nodes == wanted.nodes:
+        return
+    start_frozen(path, orders.read().alive(), orders)
 
     def find_unreached() -> list[str]:
-        answers = of_each(lambda node: orders.reach(node).ask(try_tunnels, network.path), orders.read().alive())
+        answers = of_each(lambda node: orders.reach(node).ask(try_tunnels, path), orders.read().alive())
         return [f"{node} to {peer}" for node, unreached in answers.items() for peer in unreached]
 
     if not orders.host.wait(lambda: not find_unreached(), REACH_SECONDS, 1.0) and (links := find_unreached()):
         raise ApplyError(f"the containers' packets do not pass from {', '.join(links)}; let UDP port {PORT} pass between the nodes")
 
 
-def update_network(network: Network, orders: Orders, undoing: Undoing) -> None:
+def update_network(path: str, config: Sections, orders: Orders) -> None:
     """Give the running service its new members and bindings. No container is stopped for that."""
-    earlier = orders.read().object(network.path).config
-    if earlier["env"].get(DIGEST) != network.config["env"][DIGEST]:
-        undoing.note(partial(_replace_config, network.path, earlier))
-        _replace_config(network.path, network.config, orders)
 
-
-def _replace_config(path: str, config: Sections, orders: Orders) -> None:
     def has_loaded() -> bool:
         return orders.read().object(path).env.get(DIGEST) == config["env"].get(DIGEST)
 
+    if has_loaded():
+        return
     orders.extend(path, config)
     orders.await_copied(path, orders.read().alive())
     orders.host.wait(has_loaded, orders.seconds, 0.2)

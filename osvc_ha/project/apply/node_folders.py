@@ -19,10 +19,11 @@ from osvc_ha.machine import node_files
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.peers import answerable
-from osvc_ha.project.apply.returning import Placing
+from osvc_ha.project.apply import returning
 from osvc_ha.project.backup.staging import STAGING
 from osvc_ha.project.containers import list_containers
-from osvc_ha.project.records import Place, Record
+from osvc_ha.project.plan.head import Placing
+from osvc_ha.project.plan.record import Place, Record
 from osvc_ha.project.translate.containers import TIME, Mount, is_within
 
 
@@ -88,38 +89,50 @@ def match_nodes(saved: Sequence[str], nodes: Sequence[str]) -> dict[str, str | N
     return {node: node if node in nodes else next(spare, None) for node in sorted(set(saved))}
 
 
-def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Orders) -> list[str]:
-    """Give each node its folders after the import, which gives all nodes the same. Return what a user has to know."""
-    cluster = orders.read()
-    nodes = match_nodes([place.node for place in staged], cluster.alive())
-    mounts = {(place.container, place.target): place for place in list_written(project, cluster)}
-    services = sorted({mounts[place.container, place.target].service for place in staged if (place.container, place.target) in mounts})
+def send_restored(project: str, staged: Mapping[Place, Path], orders: Orders) -> tuple[list[Placing], list[str]]:
+    """Bring restored data that stays on one node to that node. Return where it waits, and what a user has to know."""
+    nodes = match_nodes([place.node for place in staged if place.node], list(orders.read().nodes))
+    placings = []
     lines = []
-    orders.for_each(Orders.stop, services, "stopping")
-    for place, path in staged.items():
-        node = nodes[place.node]
-        mount = mounts.get((place.container, place.target))
-        if node is None or mount is None:
-            lines.append(f"! this cluster has no place for {place.title}, so that is only in the backup")
+    for number, (place, path) in enumerate(staged.items()):
+        node = nodes[place.node] if place.node else orders.local
+        if node is None or node not in orders.read().alive():
+            lines.append(f"! no living node takes {place.title}, so that is only in the backup")
+        elif node == orders.local:
+            placings.append(Placing(node, str(path), place))
         else:
-            lines += (f"{node} keeps {old}" for old in _send_folder(project, path, mount.source, node, orders))
+            root = STAGING / project
+            orders.reach(node).ask(node_files.close_folder, root)
+            run_rsync(str(path), str(root), f"own.{number}", node, orders, "--sparse", "--delete")
+            orders.reach(node, LONGEST).ask(node_files.flush_file_system, str(root))
+            placings.append(Placing(node, f"{root}/own.{number}", place))
+    return placings, lines
+
+
+def place_restored(project: str, placings: Sequence[Placing], orders: Orders) -> list[str]:
+    """Put that data in its place, while the services that stay on a node or run on each are stopped. Return what a user has to know."""
+    cluster = orders.read()
+    mounts = {(place.container, place.target): place.source for place in list_written(project, cluster)}
+    names = {f"{project}.{placing.place.container}" for placing in placings}
+    services = [path for path in list_imported(project, cluster) if names & {one.name for one in list_containers(cluster.object(path))}]
+    lines: list[str] = []
+    orders.for_each(Orders.stop, services, "stopping")
+    for placing in placings:
+        place = placing.place
+        source = mounts.get((place.container, place.target), "") if place.node else place.source
+        peer = orders.reach(placing.node, LONGEST)
+        if source:
+            lines += (f"{placing.node} keeps {old}" for old in peer.ask(place_folder, Path(placing.staged), source))
+        else:
+            lines.append(f"! the project has no place for {place.title}, so that is only in the backup")
+        peer.ask(node_files.remove_trees, [placing.staged])
     orders.for_each(Orders.start, services, "starting")
     return lines
-
-
-def _send_folder(project: str, folder: Path, source: str, node: str, orders: Orders) -> list[str]:
-    """Put a folder at a path or into a volume of a node, and return the new names of what was there."""
-    sent = STAGING / f"{project}.node-folder"
-    peer = orders.reach(node, LONGEST)
-    peer.ask(node_files.remove_trees, [str(sent)])
-    peer.ask(node_files.close_folder, STAGING)
-    run_rsync(str(folder), str(STAGING), sent.name, node, orders, "--sparse")
-    return peer.ask(place_folder, sent, source)
 
 
 @answerable
 def place_folder(host: Host, staged: Path, source: str) -> list[str]:
     """Move a restored folder to a path or into a volume of this node, and return the new names of what was there."""
-    placing = Placing(Orders(LONGEST, lambda line: None, host))
+    placing = returning.Placing(Orders(LONGEST, lambda line: None, host))
     placing.place_folder(staged, source)
     return placing.kept

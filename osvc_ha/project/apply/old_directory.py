@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.blocking import Attached, Blocking, Described
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.project.records import Record
+from osvc_ha.project.plan.record import Record
 
 from . import reading
 

@@ -30,10 +30,22 @@ IGNORED = f"""# The import makes these files anew from the Compose project. They
 
 def read_choices(folder: Path, host: Host) -> Choices:
     """Return the options of the last import."""
-    file = folder / SETTINGS
+    return read_choices_in(host.read(folder / SETTINGS) or "", folder / SETTINGS)
+
+
+def spell_choices(choices: Choices) -> str:
+    """Return the text of that file."""
+    options = {key: list(value) if isinstance(value, tuple) else value for key, value in choices._asdict().items() if value}
+    options.pop("generation", None)
+    return HEAD + yaml.safe_dump(options, sort_keys=False)
+
+
+def read_choices_in(text: str, file: object) -> Choices:
+    """Return the options in the text of that file."""
     defaults = Choices()._asdict()
+    del defaults["generation"]
     try:
-        found = yaml.load(host.read(file) or "", yaml.BaseLoader) or {}  # noqa: S506
+        found = yaml.load(text, yaml.BaseLoader) or {}  # noqa: S506
     except yaml.YAMLError:
         found = None
     if not isinstance(found, dict):
@@ -54,21 +66,20 @@ def read_time(folder: Path) -> float:
     return (folder / WRITTEN).stat().st_mtime if (folder / WRITTEN).exists() else math.inf
 
 
-def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> list[str]:
+def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host, is_forced: bool = False) -> list[str]:
     """Write the folder, and return the difference from an earlier import. ConfigError over a file that a person has changed."""
     sums = _read_sums(folder, host)
     new = result.files()
     old = {name: (folder / name).read_bytes().decode(errors="replace") for name in {*sums, *new} if (folder / name).exists()}
     changed = sorted(name for name in {*old, *new} if old.get(name) != new.get(name))
-    for name in (name for name in changed if name in old and _sum(old[name]) != sums.get(name)):
+    for name in (name for name in changed if name in old and _sum(old[name]) != sums.get(name) and not is_forced):
         raise ConfigError(
             f"{folder / name}: was changed by hand, and nothing was written; make that change in Compose, and delete this file"
         )
     if not dry_run:
         if not (folder / GITIGNORE).exists():
             host.replace(folder / GITIGNORE, IGNORED, 0o644)
-        options = {key: list(value) if isinstance(value, tuple) else value for key, value in choices._asdict().items() if value}
-        host.replace(folder / SETTINGS, HEAD + yaml.safe_dump(options, sort_keys=False), 0o644)
+        host.replace(folder / SETTINGS, spell_choices(choices), 0o644)
         for name in changed:
             host.replace(folder / name, new[name], 0o644) if name in new else host.remove(folder / name)
         host.replace(folder / WRITTEN, "".join(f"{_sum(text)} {name}\n" for name, text in sorted(new.items())), 0o644)

@@ -20,6 +20,7 @@ from osvc_ha.cluster.databases import Database
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
 from osvc_ha.machine.engine.programs import find_compose
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.translate.containers import MACHINE, SYSTEM, TIME, Mount
@@ -47,22 +48,22 @@ def usual_files() -> list[str]:
     raise ConfigError(f"this directory has none of {', '.join(USUAL)}; name the Compose file")
 
 
-def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> Project:
-    """Read Compose files, or one that ends in .json, from `docker compose config --format json`."""
+def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host, name: str = "") -> Project:
+    """Read Compose files, or one that ends in .json, from `docker compose config --format json`. name: in place of the directory's."""
     texts = {file: _text(file, host) for file in files}
     directory = files[0].absolute().parent.resolve()
     if [file.suffix for file in files] == [".json"]:
         return _project(texts[files[0]], str(files[0]), directory)
     written = [_parsed(file, text) for file, text in texts.items()]
     with tempfile.TemporaryDirectory() as folder:
-        argv = [*_name_project(files, profiles, Path(folder), host), "config"]
-        done = host.run([*argv, "--format=json"], SECONDS)
+        argv = [*_name_project(files, profiles, Path(folder), host), *([f"--project-name={name}"] if name else ()), "config"]
+        done, listed = of_each(lambda option: host.run([*argv, option], SECONDS), ("--format=json", "--environment")).values()
         if unset := sorted(set(UNSET.findall(done.err))):
             raise ConfigError(f"{files[0]}: {', '.join(unset)} not set; add each to .env, if only as {unset[0]}=")
         if done.code:
             raise ConfigError(f"{files[0]}: Compose refuses it: {done.words.splitlines()[-1]}")
         project = _project(done.out, "the answer of Compose", directory)
-        variables = dict(line.partition("=")[::2] for line in host.run([*argv, "--environment"], SECONDS).out.splitlines())
+        variables = dict(line.partition("=")[::2] for line in listed.out.splitlines())
         variables.update(_exact(project.document, argv, Path(folder, "variables.json"), host))
         documents = literals.read_with_includes(files)
         every = _read_all_profiles(documents, argv, host)
@@ -81,6 +82,14 @@ def run_compose(files: Sequence[Path], profiles: Sequence[str], words: Sequence[
     if done.code:
         raise ConfigError(f"`docker compose {' '.join(words)}` has failed: {done.words.splitlines()[-1]}")
     return done.out
+
+
+def start_document(file: Path, name: str, variables: Mapping[str, str], seconds: float, host: Host) -> None:
+    """Start a resolved project under a name. variables: for its configs and secrets."""
+    argv = [*_program(host), f"--project-name={name}", f"--file={file}", "up", "--detach", "--pull=never"]
+    done = host.run(argv, seconds, env={**variables, **host.environ})
+    if done.code:
+        raise ConfigError(f"`docker compose up` has failed: {done.words.splitlines()[-1]}")
 
 
 def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, host: Host) -> list[str]:

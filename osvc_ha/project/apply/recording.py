@@ -1,11 +1,9 @@
-"""Writes down what a deploy has made of a project, so that any node can back it up or give it back to Compose."""
+"""Describes what an import makes of a project, so that any node can back it up or give it back to Compose."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
-from pathlib import Path
 
 from osvc_ha.admin.operations.images import find_pulled_digest
 from osvc_ha.agents.sources.images import find_image
@@ -14,29 +12,21 @@ from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.machine.engine.values import DOCKER
-from osvc_ha.planner.errors import ConfigError
-from osvc_ha.project.records import Image, Place, Record, find_record, store_records
+from osvc_ha.project.plan.record import Image, Place, Record
+from osvc_ha.project.plan.revision import Store
 from osvc_ha.project.translate.containers import TIME, Container, is_within
 from osvc_ha.project.translate.groups import Group
 from osvc_ha.project.translate.own_image import AdoptedStore
 from osvc_ha.project.translate.project import File
 from osvc_ha.project.translate.proxy import FILES
 
-from . import literals
 from .deploying import Deployment
-from .mounted import read_small_file
-from .output import SETTINGS
+from .output import SETTINGS, spell_choices
 
 
-def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None:
-    """Store the record. After an update the last one stays too, for a rollback."""
-    project = deployment.result.choices.namespace
-    orders = deployment.orders
-    last = find_record(project, orders.host) if is_update else None
-    store_records(project, _describe_deploy(deployment, folder.resolve()), last, orders)
-
-
-def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
+def describe_project(deployment: Deployment, stores: Mapping[str, Store]) -> Record:
+    """Return the record. stores: those of the same revision."""
+    folder = deployment.source.folder
     result = deployment.result
     project = result.project
     choices = result.choices
@@ -44,8 +34,8 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
     services: list[tuple[Container, str]] = [(container, group.path) for group in result.groups for container in group.containers]
     services += [(result.proxy.container, result.proxy.path)] if result.proxy else []
     services += ((store.container, path) for path, store in result.stores.items())
-    places = sorted({place.source or place.title: place for place in reversed(list(_list_places(deployment)))}.values())
-    files = {**_read_named_files([*compose_files, str(folder / SETTINGS)], project.directory), **project.files}
+    places = sorted({place.source or place.title: place for place in reversed(list(_list_places(deployment, stores)))}.values())
+    files = {**deployment.source.files, **project.files, str(folder / SETTINGS): File(spell_choices(choices), 0o644)}
     return Record(
         project.name,
         choices.home,
@@ -56,18 +46,19 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
         {path: (file.text, file.mode, file.owner) for path, file in files.items()},
         [container.name for container, _ in services],
         places,
-        _list_images(services, deployment),
+        _list_images(services, stores, deployment),
         variables={path: store.container.variables for path, store in result.stores.items()},
     )
 
 
-def _list_images(services: list[tuple[Container, str]], deployment: Deployment) -> list[Image]:
+def _list_images(services: list[tuple[Container, str]], stores: Mapping[str, Store], deployment: Deployment) -> list[Image]:
     """A store's data needs the image that the store runs, whatever its tag means by now."""
-    objects = deployment.orders.read().objects
     used: dict[tuple[str, str], str] = {}
     for container, path in services:
-        reference = objects[path].env["image"] if path in deployment.result.stores else container.image
-        used[container.image, reference] = path
+        for name in container.images if path not in stores else ():
+            used[name, deployment.image_ids.get(name, name)] = path
+        if path in stores:
+            used[container.image, stores[path].values["image"]] = path
     return [_describe_image(name, reference, path, deployment) for (name, reference), path in used.items()]
 
 
@@ -77,6 +68,10 @@ def _describe_image(name: str, reference: str, service: str, deployment: Deploym
     if found is None:
         return Image(name, "", "", service)
     image_id = reference if ID.match(reference) else found.id
+    known = deployment.current.record.images if deployment.current and deployment.current.record else ()
+    for earlier in known:
+        if (earlier.name, earlier.id) == (name, image_id):
+            return Image(name, image_id, earlier.digest, service)
     is_built = any(
         fields.get("build") and fields.get("image", name) == name for fields in deployment.result.project.document["services"].values()
     )
@@ -84,26 +79,10 @@ def _describe_image(name: str, reference: str, service: str, deployment: Deploym
     return Image(name, image_id, digest or "", service)
 
 
-def _read_named_files(first: list[str], directory: str) -> Mapping[str, File]:
-    """Return these files, their .env, and each small text file in the directory that a YAML file among them names."""
-    waiting = list(first)
-    found = dict[str, File]()
-    while waiting:
-        if (path := os.path.normpath(waiting.pop())) in found or not (file := read_small_file(os.path.realpath(path))):
-            continue
-        found[path] = file
-        with suppress(ConfigError):
-            documents = literals.parse_documents(file.text) if path in first or path.endswith((".yml", ".yaml")) else []
-            names = {".env", *(literals.DEFAULT.sub(r"\1", name) for name in literals.list_strings(documents, set()))} if documents else ()
-            named = (os.path.normpath(os.path.join(os.path.dirname(path), name)) for name in names if "\0" not in name)
-            waiting += (other for other in named if is_within(other, directory) and os.path.isfile(other))
-    return found
-
-
-def _list_places(deployment: Deployment) -> Iterator[Place]:
+def _list_places(deployment: Deployment, stores: Mapping[str, Store]) -> Iterator[Place]:
     """Of several with one source, the first counts."""
     result = deployment.result
-    yield from (_describe_store(path, store, deployment) for path, store in result.stores.items())
+    yield from (_describe_store(path, store, stores[path].values) for path, store in result.stores.items())
     for group in sorted(result.groups, key=lambda group: not group.way):
         yield from (place for place in _list_folders(group, deployment) if not (place.service == "" and _is_copied(place, deployment)))
     if proxy := result.proxy:
@@ -134,14 +113,14 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
             yield Place(source, *where, group.path, f"{locate_carried(group.path)}/{group.carried[source]}", mount.writable)
         elif group.everywhere or source in TIME or is_within(project.directory, source) or group.find_folder(source) not in (None, source):
             continue
-        elif (mount.writable or is_within(source, project.directory)) and (original := deployment.find_original(source)):
-            yield Place(source, *where, "", os.path.realpath(original), mount.writable)
+        elif (mount.writable or is_within(source, project.directory)) and (original := deployment.locate_staying(source, mount.writable)):
+            yield Place(source, *where, "", original, mount.writable)
 
 
-def _describe_store(path: str, store: AdoptedStore, deployment: Deployment) -> Place:
-    env = deployment.orders.read().object(path).env
+def _describe_store(path: str, store: AdoptedStore, env: Mapping[str, str]) -> Place:
     container = store.container
-    data = env[DATA]
+    # A preview has asked no server.
+    data = env.get(DATA, "")
     source = next((mount.source for mount in container.mounts if mount.is_data and is_within(data, mount.target)), "")
     system = KINDS[store.kind].system
     parts = tuple(env.get(PARTS, "").split())

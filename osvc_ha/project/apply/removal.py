@@ -99,6 +99,16 @@ def measure_data(paths: Sequence[str], orders: Orders) -> list[Left]:
     return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
 
 
+def describe_data(left: Sequence[Left], verb: str) -> Iterator[str]:
+    """Yield a sentence for each folder."""
+    return (f"{one.node} {verb} {one.path}, {spell_size(one.size)}" for one in left)
+
+
+def spell_size(size: int) -> str:
+    """Return bytes for people."""
+    return f"{size / 2**30:.1f} GB" if size >= 2**30 else f"{size / 2**20:.1f} MB"
+
+
 def _locate_note(name: str) -> tuple[str, str]:
     """Return the namespace and the name of the sec object with the traces. name: a project, or a service's path."""
     return read_namespace(name), "-".join((OF_REMOVALS, *name.split("/")[2:]))
@@ -123,22 +133,26 @@ def _describe_traces(service: Object) -> Traces:
     return Traces(list(list_data(service)), containers, [kept_at(service.path), *objects])
 
 
-def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
-    """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
+def remove_services(name: str, paths: Sequence[str], orders: Orders, is_whole: bool = True) -> str:
+    """Purge services, and return the folder in which each node has their data.
+
+    name: their project, or the path of the only one. is_whole: nothing of that project stays.
+    """
     traces = list_traces(name, paths, orders)
     services = {path: one for path, one in orders.read().objects.items() if path in paths}
     store_values(*_locate_note(name), {KEY: {path: TRACES_FORMAT.describe(one) for path, one in traces.items()}}, orders)
     # An application revokes its logins at its store, and leaves its network.
-    for rank in range(3):
-        own = [path for path, service in services.items() if (2 if find_store_system(service) else has_table(service)) == rank]
-        _close_listeners(own, orders)
+    stores = [path for path, service in services.items() if find_store_system(service)]
+    networks = [path for path, service in services.items() if has_table(service) and path not in stores]
+    for own in ([path for path in services if path not in (*stores, *networks)], networks, stores):
+        close_listeners(own, orders)
         orders.for_each(_purge, own, "removing", WAITING_AT_ONCE)
     aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
     of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
     objects = [path for one in traces.values() for path in one.objects]
     if "/" in name:
         forget_earlier(name, orders)
-    else:
+    elif is_whole:
         objects.append(locate_object(name, OF_DEPLOYS))
     delete_objects(objects, orders)
     delete_objects([locate_object(*_locate_note(name))], orders)
@@ -170,7 +184,7 @@ def _unless_gone(path: str, orders: Orders) -> Iterator[None]:
             raise
 
 
-def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
+def close_listeners(paths: Sequence[str], orders: Orders) -> None:
     """HAProxy keeps its last listeners if their services only disappear. Compose may need those ports next."""
     listeners = discover(orders.read()).listeners
     own = [listener for listener in listeners if listener.path in paths]

@@ -15,12 +15,11 @@ from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.project.backup.points import name_point
-from osvc_ha.project.records import Place, Record
+from osvc_ha.project.plan.record import Place, Record
 from osvc_ha.project.translate.containers import is_within
 
 from . import reading
 
-ANONYMOUS = re.compile(r"[0-9a-f]{64}\Z")
 BITNAMI_VOLUME = re.compile(r"/bitnami/(?:postgresql|mongodb)/?\Z")
 
 
@@ -87,11 +86,8 @@ class Returning(Placing):
                 self._host.replace(Path(path), text, mode)
                 os.chown(path, *map(int, owner.split(":")))
 
-    def place_data(self, staged: Mapping[Place, Path], for_import: bool) -> None:
-        """Move the data into the mounts of new containers, which do not run yet.
-
-        for_import: the importer reads an anonymous volume under a name of its own.
-        """
+    def place_data(self, staged: Mapping[Place, Path]) -> None:
+        """Move the data into the mounts of new containers, which do not run yet."""
         binds = {place: path for place, path in staged.items() if place.source.startswith("/") and not place.system}
         for place, path in binds.items():
             self._move_in(path, place.source)
@@ -104,13 +100,13 @@ class Returning(Placing):
                 self._place_store(place, path, container)
                 mark_initialised(container)
             else:
-                self._move_in(path, self._choose_target(place, container, for_import))
+                self._move_in(path, self._choose_target(place, container))
         self._orders.run(["sync"], seconds=LONGEST)
 
-    def _choose_target(self, place: Place, container: ContainerDetails, for_import: bool) -> str:
+    def _choose_target(self, place: Place, container: ContainerDetails) -> str:
         for mount in container.mounts:
             if mount.source and PurePath(mount.target) == PurePath(place.target):
-                return self._make_volume(place.source) if for_import and ANONYMOUS.match(mount.volume or "") else mount.source
+                return mount.source
         raise ApplyError(f"{container.name} has no volume at {place.target}; check the Compose files in {self._record.directory}")
 
     def _inspect(self, name: str) -> ContainerDetails:

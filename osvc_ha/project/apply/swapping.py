@@ -16,7 +16,7 @@ from osvc_ha.agents.engines import open_engine_for_command
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cluster.containers import is_current, is_on, names_of_resources
+from osvc_ha.cluster.containers import VERSION_LABEL, is_current, is_on, names_of_resources
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.one_shots import list_resting
@@ -32,6 +32,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.terminal.service import evaluate_snapshot
 from osvc_ha.project.containers import Container, list_containers
+from osvc_ha.project.plan.pinning import read_label
 
 from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports
 
@@ -66,6 +67,20 @@ class Swap:
     def has_containers(self, ids: Sequence[str]) -> bool:
         """Does each of these containers still run here?"""
         return bool(ids) and {*ids} <= {old.id for old in self._old.values() if old and old.is_running}
+
+    def has_version(self) -> bool:
+        """Do the containers of the config run here already? One that may end need not."""
+        running = {container: old for container in self._containers if (old := self._old[container.name]) and old.is_running}
+        if not running or not all(container in running or self._expect(container).may_end for container in self._containers):
+            return False
+        return all(
+            old.labels.get(VERSION_LABEL, "") == read_label(self._service.config[container.rid]) for container, old in running.items()
+        )
+
+    def await_containers(self) -> None:
+        """Raise ApplyError unless the containers that are here become healthy."""
+        for container in self._containers:
+            await_ready(self._open_engine(container), container.name, self._expect(container), self._orders.seconds, keep_log)
 
     def prepare(self, has_twin: bool) -> None:
         """Make the files and the network of the config, and remove what a killed update has left. A container that runs keeps its files."""

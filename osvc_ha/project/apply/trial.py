@@ -8,6 +8,7 @@ from pathlib import Path
 
 from osvc_ha.admin.operations.filling import describe_leaving_links
 from osvc_ha.admin.operations.obstacles import find_obstacles
+from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
@@ -17,7 +18,7 @@ from osvc_ha.planner.errors import HaError
 from osvc_ha.project.translate.proxy import API_PORT
 
 from . import carrying, networking
-from .adopting import plan_adoption
+from .adopting import StoreAdoption, plan_adoption
 from .cron_jobs import Callee, find_cron_calls
 from .deploying import Deployment
 from .proxy_trial import find_refusing_engines
@@ -25,8 +26,8 @@ from .proxy_trial import find_refusing_engines
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 
 
-def rehearse(deployment: Deployment) -> tuple[list[str], list[str]]:
-    """Return what a move would do, and its obstacles."""
+def rehearse(deployment: Deployment, adoptions: list[StoreAdoption]) -> tuple[list[str], list[str]]:
+    """Return what a move would do, and its obstacles. adoptions: gets each store whose old server has answered."""
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
     lines = list[str]()
     obstacles = [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
@@ -37,9 +38,10 @@ def rehearse(deployment: Deployment) -> tuple[list[str], list[str]]:
     lines += networking.list_outsiders(deployment)
     lines += _list_cron_jobs(deployment)
     obstacles += find_obstacles(deployment.fillings, deployment.orders)
-    for path in deployment.stores:
+    for path in (path for path in deployment.stores if path in deployment.orders.read().objects and deployment.has_server(path)):
         try:
-            lines += (f"{path}: {line}" for line in plan_adoption(deployment, path).rehearse())
+            adoptions.append(plan_adoption(deployment, path))
+            lines += (f"{path}: {line}" for line in adoptions[-1].rehearse())
         except HaError as error:
             obstacles.append(f"{path}: {error}")
     for filling in deployment.fillings:
@@ -50,6 +52,19 @@ def rehearse(deployment: Deployment) -> tuple[list[str], list[str]]:
     if stopped := [*deployment.running(False), *deployment.running_proxy(), *deployment.running(True)]:
         lines.append(f"these containers would be stopped: {', '.join(old.name for old in stopped)}")
     return lines, obstacles
+
+
+def needs_more(deployment: Deployment) -> bool:
+    """Has an update a service, a port or a Traefik that the nodes have not been tried for?"""
+    result = deployment.result
+    earlier = deployment.earlier
+    if not result.configs.keys() <= earlier.keys():
+        return True
+    known = {port for service in earlier.values() for port in _list_ports(service.config)}
+    has_new_port = any(_list_ports(service.config) - known for service in result.services)
+    network = result.network
+    has_new_network = earlier[network.path].env.get(DIGEST) != network.config["env"][DIGEST]
+    return has_new_port or has_new_network or result.proxy is not None
 
 
 def _list_cron_jobs(deployment: Deployment) -> Iterator[str]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 
-from osvc_ha.admin.operations.folders import way_of
+from osvc_ha.admin.operations import images
+from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cluster.containers import RESOURCE_PREFIX, name_container
 from osvc_ha.cluster.host_names import add_host_names, read_host_names
 from osvc_ha.cluster.networks import NUMBERS, ONE, Member, Table, find_network, list_joined, read_table, write_table
 from osvc_ha.cluster.overlap import find_hindrance
@@ -20,14 +20,16 @@ from osvc_ha.machine.dialogues import Dialogue
 from osvc_ha.machine.peers import Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
 from osvc_ha.project.containers import list_nodes
-from osvc_ha.project.selection import AWAITED
+from osvc_ha.project.plan.swaps import can_swap, describe_update
 
 from .swapping import SPARE, Swap
-from .versions import Version, restore_inputs
+from .versions import Version, find_engine, keep_versions, read_version, restore_inputs
 
 EVERY = 0.3
 LOAD_SECONDS = 60.0
 END_SECONDS = 5.0
+# Among the containers that need no replacement: those that tell the version of the config.
+BY_LABEL = "labelled"
 
 
 def sum_config(config: Sections) -> str:
@@ -36,26 +38,7 @@ def sum_config(config: Sections) -> str:
     return hashlib.sha256(json.dumps(words, sort_keys=True).encode()).hexdigest()[:16]
 
 
-def can_swap(service: Object, config: Sections) -> bool:
-    """Does a running service keep its nodes, its resources and the names of its containers? Then only the containers have to stop."""
-
-    def describe_shape(one: Object) -> tuple[object, ...]:
-        names = {rid: name_container(one, rid) if rid.startswith(RESOURCE_PREFIX) else "" for rid in one.config}
-        return names, way_of(one.config), one.env.get("nodes"), one.config["DEFAULT"].get("topology"), find_network(one)
-
-    return bool(service.placed()) and describe_shape(service) == describe_shape(replace(service, config=config))
-
-
-def describe_update(service: Object, config: Sections) -> str:
-    """Return how a service gets this config."""
-    if not can_swap(service, config):
-        return "it is stopped and started as a whole" if service.placed() else "it does not run"
-    if why := find_hindrance(service, replace(service, config=config)):
-        return f"the old container stops first, because {why}"
-    return "the new container starts beside the old one"
-
-
-def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping[str, Sequence[str]] = {}) -> None:
+def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping[str, Sequence[str]] = {}, is_serving: bool = True) -> None:
     """Install a config, and run its containers. unless: node -> containers that need no replacement while they run.
 
     After a failure the instance stays frozen until ``put_back``, or the agent would restart the failed container, or move it.
@@ -68,7 +51,7 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
         return orders.start(path)
     new = replace(service, config=config)
     nodes = list_nodes(service, orders.read())
-    is_beside = not find_hindrance(service, new)
+    is_beside = is_serving and not find_hindrance(service, new)
     thawed = [node for node in nodes if not service.instances[node].frozen]
     # The other nodes stay free to start the service, if this one is lost meanwhile.
     for node in thawed:
@@ -77,8 +60,9 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
         _reserve_address(new, orders)
     _install(service, config, nodes, orders)
     for node in nodes:
-        if not unless:
-            orders.say(f"{path} on {node}: {describe_update(service, config)}")
+        if not unless or BY_LABEL in unless.get(node, ()):
+            how = describe_update(service, config) if is_serving else "its containers start"
+            orders.say(f"{path} on {node}: {how if sum_config(service.config) != sum_config(config) else 'checking its containers'}")
         _swap(path, node, is_beside, unless.get(node, ()), orders)
     for node in thawed:
         orders.quietly().act(path, "thaw_instance", node)
@@ -132,10 +116,18 @@ def swap_containers(host: Host, path: str, checksum: str, is_beside: bool, unles
     work.prepare(is_beside)
     if work.has_containers(unless):
         return
-    if is_beside:
+    if BY_LABEL in unless and work.has_version():
+        work.await_containers()
+    elif is_beside:
         work.replace_beside()
     else:
         work.replace_in_place()
+
+
+@answerable
+def await_containers(host: Host, path: str, seconds: float) -> None:
+    """Raise ApplyError unless a service's containers on this node become healthy."""
+    Swap(path, Orders(seconds, lambda line: None, host)).await_containers()
 
 
 def _reserve_address(service: Object, orders: Orders) -> None:
@@ -180,28 +172,35 @@ def put_back(version: Version, orders: Orders) -> None:
             orders.quietly().act(path, "thaw_instance", node)
 
 
-def sort_by_dependencies(versions: Sequence[Version]) -> list[Version]:
-    """Put each version after those that its start waits for. A container may not become healthy beside their other version."""
-    waiting = {version.path: version for version in versions}
-    found: list[Version] = []
-
-    def add_version(path: str) -> None:
-        if version := waiting.pop(path, None):
-            for keys in version.config.values():
-                for awaited in AWAITED.findall(keys.get("blocking_pre_start", "")):
-                    add_version(awaited)
-            found.append(version)
-
-    for version in versions:
-        add_version(version.path)
-    return found
+def return_to(version: Version, orders: Orders) -> None:
+    """Run an earlier version again, with its objects and images."""
+    try:
+        restore_inputs(version, orders)
+    finally:
+        put_back(version, orders)
 
 
-def return_to(versions: Sequence[Version], orders: Orders) -> None:
-    """Run earlier versions again, with their objects and images."""
-    with ExitStack() as later:
-        # The last callback is the first to run.
-        for version in reversed(sort_by_dependencies(versions)):
-            later.callback(put_back, version, orders)
-        for version in versions:
-            restore_inputs(version, orders)
+def update_image(service: Object, config: Sections, pull: bool, orders: Orders) -> None:
+    """Give an application that is in no project the image of this config."""
+    engine = find_engine(service.config)
+    image = config["env"]["image"]
+    path = service.path
+    version = read_version(service, {}, orders.host.now(), orders)
+    with interruptible(orders.seconds, orders.say) as (hasty, undoing), undoing:
+        keep_versions([version], hasty, undoing)
+        undoing.note(partial(return_to, version))
+        if pull:
+            images.open_images(engine, hasty).pull_image(image)
+        images.pull_missing_image(engine, image, hasty)
+        images.copy_image(engine, image, set(service.scope) - {orders.local}, hasty)
+        replace_version(path, config, hasty)
+
+
+def roll_back(version: Version, orders: Orders) -> None:
+    """Return such an application to the version before its last update."""
+    newer = read_version(orders.read().object(version.path), version.objects, orders.host.now(), orders)
+    with interruptible(orders.seconds, orders.say) as (hasty, undoing), undoing:
+        keep_versions([newer], hasty, undoing)
+        undoing.note(partial(return_to, newer))
+        restore_inputs(version, hasty)
+        replace_version(version.path, version.config, hasty)

@@ -16,7 +16,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.saving import load_saving
 from osvc_ha.project.containers import list_nodes
-from osvc_ha.project.records import Place, Record
+from osvc_ha.project.plan.record import Place, Record
 
 from .node_saving import LAST_CALL, RESUME, STEPS, Destination, Saved, save_parts
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.records import Format, OtherFormat
-from osvc_ha.project.records import RECORD_FORMAT, Record
+from osvc_ha.project.plan.record import RECORD_FORMAT, Record
 
 from .settings import SETTINGS_FORMAT, Settings
 

@@ -32,7 +32,7 @@ from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.saving import Facts, load_saving
 from osvc_ha.project.containers import list_containers
-from osvc_ha.project.records import Place
+from osvc_ha.project.plan.record import Place
 
 from .folder_layers import copy_file, save_folder
 from .points import POINT, name_image, name_place

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from osvc_ha.plugins.backups import retention
-from osvc_ha.project.records import Place
+from osvc_ha.project.plan.record import Place
 
 from .restic import Snapshot
 

@@ -17,7 +17,8 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.plugins.backups.kinds import SECONDS
-from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, find_number, locate_object
+from osvc_ha.project.plan.record import Place, Record
+from osvc_ha.project.records import OF_BACKUPS, encode_value, find_number, locate_object
 
 from . import points
 from .gathering import find_holder, gather_parts

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Mapping
+from pathlib import Path
 from typing import NamedTuple
 
 from osvc_ha import PROGRAM
@@ -19,7 +20,7 @@ from osvc_ha.planner.records import Format
 from osvc_ha.plugins.backups.kinds import Storage
 from osvc_ha.project.records import OF_BACKUPS, find_stored, store_values
 
-from .restic import ON_NODE, Repository
+from .restic import ON_NODE, URL, Repository, hide_login
 from .warnings import SINCE
 
 KEY = "settings"
@@ -84,6 +85,21 @@ def read_variables(text: str) -> dict[str, str]:
                 )
             found[match[1]] = match[2] or match[3] or match[4] or ""
     return found
+
+
+def change_settings(settings: Settings, repository: str, credentials: Path | None, password_file: Path | None, host: Host) -> Settings:
+    """Return the settings with what these options say."""
+    if repository and repository != NODES and not URL.match(repository):
+        raise ConfigError(f"--repository {hide_login(repository)}: write {NODES}, or a repository of restic such as sftp:USER@HOST:/PATH")
+    if repository and repository != settings.repository:
+        settings = settings._replace(repository="" if repository == NODES else repository, variables={})
+    if credentials:
+        settings = settings._replace(variables=read_variables(host.read(credentials) or ""))
+    if password_file:
+        if not (password := (host.read(password_file) or "").removeprefix("\ufeff").strip()) or "\n" in password:
+            raise ConfigError(f"--password-file {password_file}: has to have one line; `osvc-ha password PROJECT` has printed it")
+        settings = settings._replace(password=password)
+    return settings
 
 
 def _write_scheduler(project: str, settings: Settings, template: Sections, agent: str) -> Sections:

@@ -16,7 +16,7 @@ from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.saving import load_saving
-from osvc_ha.project.records import Image, Place, Record
+from osvc_ha.project.plan.record import Image, Place, Record
 
 from . import points
 from .folder_layers import finish_folder, lay_over
@@ -78,6 +78,14 @@ def _choose_store_image(place: Place, record: Record, orders: Orders) -> str:
     """Return the image that the store ran. Without it, the one that its tag meant: a backup of 54c18ec7 has no other."""
     candidates = (place.image, *(image.id for image in record.images if image.service == place.service))
     return next(filter(None, (read_image_id(DOCKER, candidate, orders) for candidate in candidates if candidate)), place.image)
+
+
+def choose_images(record: Record, orders: Orders) -> dict[str, str]:
+    """Map the name of each image of a fetched point to its id on this node."""
+    found = {image.name: read_image_id(DOCKER, image.id or image.name, orders) for image in record.images}
+    for place in (place for place in record.places if place.system):
+        found.update({image.name: _choose_store_image(place, record, orders) for image in record.images if image.service == place.service})
+    return {name: image_id for name, image_id in found.items() if image_id}
 
 
 def _supply_image(image: Image, opened: Opened, root: Path, orders: Orders) -> None:

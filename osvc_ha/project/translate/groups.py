@@ -119,7 +119,8 @@ def form_groups(
     for source, (user, *_) in users.items():
         short = source.removeprefix(f"{project.directory}/")
         plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
-        group_of[user].folders[source] = short if plain else f"{make_allowed_name(PurePath(source).name)}-{digest(short)}"
+        name = short if plain else f"{make_allowed_name(PurePath(source).name)}-{digest(short)}"
+        group_of[user].folders[source] = name + choices.generation
     for group in groups:
         needed = {name for one in group.containers for name in one.needs if one.conditions.get(name) != COMPLETES}
         group.needs = [other for other in groups if other is not group and any(one.name in needed for one in other.containers)]

@@ -9,8 +9,10 @@ from copy import deepcopy
 from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
+from osvc_ha.admin.operations.folders import AUTO
 from osvc_ha.cluster.databases import Database
 
+NO = "no"
 KEPT = "kept"
 CHANGED = "changed"
 REFUSED = "refused"
@@ -69,6 +71,7 @@ class Choices(NamedTuple):
 
     proxy: the Traefik that runs on every node. everywhere, movable, apart: names of containers.
     adopt: the containers that become a store if they have another vendor's image of its server.
+    accept: the keys whose meaning may change. generation: the end of the names of replicated folders, which the cluster knows.
     """
 
     files: tuple[str, ...] = ()
@@ -88,10 +91,22 @@ class Choices(NamedTuple):
     movable: tuple[str, ...] = ()
     apart: tuple[str, ...] = ()
     adopt: tuple[str, ...] = ()
+    accept: tuple[str, ...] = ()
+    generation: str = ""
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""
         return f"`{' '.join(f'--{option} {each}' for each in (*getattr(self, option), value))}`"
+
+
+def add_safe_choices(choices: Choices) -> Choices:
+    """Return the options with the defaults of a first import. A later one repeats those, and so changes no project that runs."""
+    if not choices.services:
+        has_way = any("=" not in way for way in choices.replicate)
+        replicate = choices.replicate if has_way else (AUTO, *choices.replicate)
+        choices = choices._replace(replicate=replicate, everywhere=choices.everywhere or (AUTO,), movable=choices.movable or (AUTO,))
+    everywhere, movable = (tuple(name for name in names if name != NO) for names in (choices.everywhere, choices.movable))
+    return choices._replace(everywhere=everywhere, movable=movable)
 
 
 class Entry(NamedTuple):

@@ -15,15 +15,17 @@ from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy
+from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy, rename_group
 
 from .client import container, importing, unlogged
 from .client.images import examine_image
 from .client.members import prepare_client
 from .client.rotation import QUIET
-from .client.store import keys_of
+from .client.store import keys_of, open_keys
 from .config import DATA, HOME, IMAGE, Config
 from .operations import with_etcd
+from .plan import desired
 from .state import old_server
 from .state.image import Image, find_mismatch
 from .state.keys import FIRST, HAS, Position
@@ -189,4 +191,26 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     return find_mismatch(new, actual.stored.image, 0, changed) if actual.stored.is_begun else ""
 
 
-ADOPTION = Adoption(choose_values, survey, make_place, flush, finish, judge_image, has_data=has_data, discard=discard, resume=resume)
+def name_anew(config: Config, generation: str) -> dict[str, str]:
+    """etcd knows one database for each scope."""
+    return {"patroni_scope": rename_group(config.scope, generation)}
+
+
+def forget(config: Config, cluster: Cluster, host: Host) -> None:
+    """A later store of the same name would take the keys for its data."""
+    open_keys(desired(config, cluster, Verb.START), host).clear()
+
+
+ADOPTION = Adoption(
+    choose_values,
+    survey,
+    make_place,
+    flush,
+    finish,
+    judge_image,
+    has_data=has_data,
+    discard=discard,
+    resume=resume,
+    name_anew=name_anew,
+    forget=forget,
+)

@@ -16,7 +16,7 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.output import note
 from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, find_program, keep_copy, place_copy
+from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, find_program, keep_copy, place_copy, rename_group
 from osvc_ha.plugins.containers import read_version
 from osvc_ha.plugins.sentinel.blocking import Failure, Session
 from osvc_ha.plugins.sentinel.connections import Peer
@@ -172,4 +172,9 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     return f"{change}, and there is no way back; take a backup, and run `osvc-ha restart {config.path} --yes`" if new[0] > old[0] else ""
 
 
-ADOPTION = Adoption(choose_values, survey, place_copy, flush, finish, judge_image, list_folders, begins_alone=False)
+def name_anew(config: Config, generation: str) -> dict[str, str]:
+    """A Sentinel that was cut off during a restore would otherwise lead the others back to its master."""
+    return {"group": rename_group(config.group, generation)}
+
+
+ADOPTION = Adoption(choose_values, survey, place_copy, flush, finish, judge_image, list_folders, begins_alone=False, name_anew=name_anew)
