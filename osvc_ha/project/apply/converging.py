@@ -15,7 +15,7 @@ from osvc_ha.project.plan import head as heads
 from osvc_ha.project.plan.head import Found, Head, Placing, Stage
 from osvc_ha.project.plan.observed import NodeFacts, Observed
 from osvc_ha.project.plan.revision import Revision
-from osvc_ha.project.plan.steps import Do, Step, list_work, plan_project
+from osvc_ha.project.plan.steps import Do, Step, is_active, list_work, plan_project
 
 from .facts import read_facts
 from .working import Worker
@@ -43,9 +43,9 @@ def describe_found(project: str, goal: Revision, orders: Orders) -> Found:
     """Return how people have left a project."""
     cluster = orders.read()
     services = [cluster.objects[path] for path in list_members(project, cluster)]
-    stopped = [service.path for service in services if not service.placed()]
+    stopped = [service.path for service in services if not is_active(service)]
     # The agents freeze a service that is stopped or new. A change that starts it thaws it.
-    running = (service for service in services if service.placed())
+    running = (service for service in services if service.path not in stopped)
     frozen = [
         f"{one.path}@{node}" for one in running for node, instance in one.instances.items() if instance.frozen and instance.provisioned
     ]
@@ -57,10 +57,9 @@ def describe_found(project: str, goal: Revision, orders: Orders) -> Found:
 class Converger:
     """Works with a project's writer. failures: of the steps that are left."""
 
-    def __init__(self, writer: Writer, orders: Orders, worker: Callable[[Writer, Orders], Worker] = Worker) -> None:
+    def __init__(self, writer: Writer, orders: Orders) -> None:
         self.failures: list[str] = []
-        self.worker = worker(writer, orders)
-        self._make_worker = worker
+        self.worker = Worker(writer, orders)
         self._writer = writer
         self._orders = orders
         self._nodes: dict[str, NodeFacts] = {}
@@ -76,7 +75,7 @@ class Converger:
             writer.write(heads.begin_change(writer.head, writer.add_revision(goal), goal.number, found))
             hasty.say(f"{writer.project}: {goal.title} is stored")
             try:
-                trying = Converger(writer, hasty, self._make_worker)
+                trying = Converger(writer, hasty)
                 trying.prepare(check, move)
                 trying.switch()
             except Displaced:
@@ -104,8 +103,15 @@ class Converger:
     def switch(self) -> None:
         """Do the steps after which the new revision may count."""
         goal = self._writer.find_revision(self._writer.head.trying)
-        if goal and not goal.is_end:
-            self._do([step for step in self._observe() if step.do.is_switch])
+        steps: list[Step] = []
+        # A node that is lost meanwhile leaves more to do, and the new version has not shown that it runs.
+        for _ in range(ROUNDS if goal and not goal.is_end else 0):
+            steps = [step for step in self._observe(awaited=steps) if step.do.is_switch]
+            if not steps:
+                return
+            self._do(steps)
+        if steps:
+            raise NotConverged(f"not done after {ROUNDS} tries: {steps[0].line}")
 
     def _commit(self) -> None:
         writer = self._writer

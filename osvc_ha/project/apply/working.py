@@ -197,6 +197,7 @@ class Worker:
             if path not in whole:
                 own.clear(path)
                 updating.replace_version(path, configs[path], own, dict.fromkeys(cluster.nodes, (updating.BY_LABEL,)), path in running)
+                self._thaw_running(path, own)
                 return
             own.stop_and_configure(path, configs[path])
             if cluster.object(path).placed():
@@ -206,6 +207,13 @@ class Worker:
         for is_serving, same in groupby(configs, lambda path: path in running and path not in whole):
             for paths in ([path] for path in same) if is_serving else [list(same)]:
                 orders.for_each(replace_service, paths, "starting the containers", WAITING_AT_ONCE)
+
+    def _thaw_running(self, path: str, orders: Orders) -> None:
+        """An instance that a change has found frozen by an earlier step is thawed when its containers are healthy."""
+        service = orders.read().object(path)
+        for node in service.placed():
+            if service.instances[node].frozen and f"{path}@{node}" not in self._writer.head.found.frozen:
+                orders.quietly().act(path, "thaw_instance", node)
 
     def _start(self, steps: Steps) -> None:
         self._orders.for_each(self._start_service, [step.path for step in steps], "starting", WAITING_AT_ONCE)

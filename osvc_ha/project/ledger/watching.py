@@ -28,6 +28,7 @@ PAUSE_SECONDS = 3.0
 IDLE_SECONDS = 7.0
 FIRST_RETRY_SECONDS = 15.0
 LONGEST_RETRY_SECONDS = 600.0
+ELSEWHERE_SECONDS = 60.0
 
 
 def plan_here(project: str, cluster: Cluster, host: Host) -> list[Step]:
@@ -42,16 +43,11 @@ def plan_here(project: str, cluster: Cluster, host: Host) -> list[Step]:
 
 def needs_work(project: str, cluster: Cluster, host: Host) -> bool:
     """Should this node look at a project with the others?"""
-    vote = files.read_vote(project, host)
-    head = vote.head
+    head = files.read_vote(project, host).head
     if not head.last:
         # It is of an earlier release, or this node is new.
         return bool(list_imported(project, cluster))
     if files.is_writing(project, host):
-        return False
-    writer = vote.promised.node
-    if writer != cluster.local and writer in cluster.alive() and head.stage is not Stage.DONE:
-        # That node knows whether its command lives.
         return False
     if head.stage is not Stage.DONE or {*head.absent} & {*cluster.alive()} or {*head.absent} - cluster.nodes.keys():
         return True
@@ -60,13 +56,17 @@ def needs_work(project: str, cluster: Cluster, host: Host) -> bool:
 
 @dataclass
 class _Attempts:
-    """Remembers the work on one project. due: by Host.monotonic. known: the nodes that were up when it last began."""
+    """Remembers the work on one project. due: by Host.monotonic. known: the nodes that were up when it last began.
+
+    state: the age of the head then. is_elsewhere: a command of another living node was at work.
+    """
 
     pid: int = 0
     due: float = 0.0
     pause: float = FIRST_RETRY_SECONDS
     known: Collection[str] = ()
     state: object = None
+    is_elsewhere: bool = False
 
 
 class Watcher:
@@ -115,14 +115,22 @@ class Watcher:
         has_new_peer = bool({*cluster.alive()} - {*attempts.known})
         attempts.known = [node for node in attempts.known if node in cluster.alive()]
         try:
-            age = files.read_vote(project, host).age
+            vote = files.read_vote(project, host)
+            age = vote.age
+            writer = vote.promised.node
+            is_elsewhere = vote.head.stage is not Stage.DONE and writer != cluster.local and writer in cluster.alive()
             is_needed = has_new_peer or needs_work(project, cluster, host)
         except HaError:
             age = None
+            is_elsewhere = False
             is_needed = True
         if not is_needed or has_new_peer or age != attempts.state:
             attempts.pause = FIRST_RETRY_SECONDS
+        if age != attempts.state or attempts.is_elsewhere != is_elsewhere:
+            # The writer's own node notices its death first, unless it has died before that node had the head.
+            attempts.due = host.monotonic() + (ELSEWHERE_SECONDS if is_elsewhere else 0.0)
         attempts.state = age
+        attempts.is_elsewhere = is_elsewhere
         if not is_needed:
             attempts.due = 0.0
             return False

@@ -15,6 +15,7 @@ from osvc_ha.admin.operations.creation import ingress_of
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.labels import ENABLE
+from osvc_ha.cluster.networks import has_table, read_table
 from osvc_ha.cluster.projects import list_imported, list_members, list_stores, locate_scheduler
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Instance, Object
@@ -328,9 +329,7 @@ class _Planner:
             path = service.path
             if service.env.get(ENABLE) == "true":
                 yield Step(Do.CLOSE, f"{path}: its ports are closed", path)
-            # Compose may need the ports of what runs on every node.
-            has_ports = service.topology == "flex" and path in list_imported(self._project, self._cluster)
-            if is_active(service) and has_ports and self._head.placings:
+            if is_active(service) and _has_own_ports(service) and self._head.placings:
                 yield Step(Do.STOP, f"{path}: it is stopped", path)
             elif is_active(service) and waiting:
                 yield Step(Do.STOP_REST if path in stores or self._head.placings else Do.STOP, f"{path}: it is stopped", path)
@@ -342,6 +341,11 @@ class _Planner:
             yield Step(Do.WAIT, f"its stopped services are removed when {' and '.join(waiting)} is back, or has left the cluster")
         else:
             yield Step(Do.ERASE, f"{', '.join(members) or 'what is left of it'} is removed from all nodes")
+
+
+def _has_own_ports(service: Object) -> bool:
+    """Has a service ports that Compose may need, although its listeners are closed and the applications' containers are stopped?"""
+    return is_proxy(service.config) or (has_table(service) and any(member.udp for member in read_table(service).members.values()))
 
 
 def _is_unprovisioned(instance: Instance) -> bool:

@@ -29,7 +29,7 @@ from osvc_ha.plugins.containers import find_image_trouble
 from osvc_ha.plugins.second_names import hold_member_image
 from osvc_ha.project.apply import adopting, recording, versions
 from osvc_ha.project.backup import points, staging
-from osvc_ha.project.records import Image
+from osvc_ha.project.plan.record import Image
 from tests.support.nodes.boot_image import TREE
 from tests.support.nodes.private_engine import running_engine, why_no_engine
 
@@ -348,7 +348,9 @@ def describe_deploy(orders, server=None):
     store = SimpleNamespace(adopted=True, container=SimpleNamespace(name="db", image=NAME))
     project = SimpleNamespace(document={"services": {"db": {"image": NAME}}})
     result = SimpleNamespace(stores={"shop/svc/db": store}, project=project)
-    return store, SimpleNamespace(orders=orders, result=result, stores=result.stores if server else {}, server_of=lambda _: server)
+    return store, SimpleNamespace(
+        orders=orders, result=result, stores=result.stores if server else {}, server_of=lambda _: server, image_ids={}, current=None
+    )
 
 
 def test_a_store_keeps_its_id_until_a_build_changes_its_image(nodes):
@@ -356,14 +358,15 @@ def test_a_store_keeps_its_id_until_a_build_changes_its_image(nodes):
     orders = nodes.enter("n2")
     store, deployment = describe_deploy(orders)
     nodes.build("n2", 1)
-    first = adopting._choose_image("shop/svc/db", store, deployment)
+    first = adopting.choose_image("shop/svc/db", store, deployment)
     images.copy_image("docker", first, ["n1"], orders, is_for_store=True)
     orders.objects["shop/svc/db"] = SimpleNamespace(env={"image": first})
     nodes.build("n2", 1)
-    assert adopting._choose_image("shop/svc/db", store, deployment) == first
+    assert adopting.choose_image("shop/svc/db", store, deployment) == first
     changed = nodes.build("n2", 2)
-    assert adopting._choose_image("shop/svc/db", store, deployment) == changed
-    assert recording._list_images([(store.container, "shop/svc/db")], deployment) == [Image(NAME, first, "", "shop/svc/db")]
+    assert adopting.choose_image("shop/svc/db", store, deployment) == changed
+    stores = {"shop/svc/db": SimpleNamespace(values={"image": first})}
+    assert recording._list_images([(store.container, "shop/svc/db")], stores, deployment) == [Image(NAME, first, "", "shop/svc/db")]
 
 
 def test_a_server_whose_image_a_build_has_deleted_is_not_adopted_with_another(nodes):
@@ -373,4 +376,4 @@ def test_a_server_whose_image_a_build_has_deleted_is_not_adopted_with_another(no
     nodes.build("n2", 2)
     store, deployment = describe_deploy(nodes.enter("n2"), ContainerDetails("1", "db", image_id=served))
     with pytest.raises(ConfigError, match="run `docker compose up -d db`"):
-        adopting._choose_image("shop/svc/db", store, deployment)
+        adopting.choose_image("shop/svc/db", store, deployment)

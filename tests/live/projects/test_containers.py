@@ -14,7 +14,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.project import containers
 from osvc_ha.project.apply.returning import Returning
-from osvc_ha.project.records import Place
+from osvc_ha.project.plan.record import Place
 from tests.support.nodes.private_engine import running_engine, why_no_engine
 
 pytestmark = pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())
@@ -78,7 +78,7 @@ services:
         folder.mkdir()
         (folder / "rows").write_text(place.container)
     record = SimpleNamespace(compose_files=[compose], profiles=(), containers=["db", "cache"], directory=str(tmp_path))
-    Returning(record, orders).place_data(staged, for_import=False)
+    Returning(record, orders).place_data(staged)
     assert (tmp_path / "db/data/rows").read_text() == "db"
     Docker(Host()).copy_from_container("shop-cache-1", "/data/rows", tmp_path / "copied")
     assert (tmp_path / "copied").read_text() == "cache"

@@ -10,7 +10,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.engine.blocking import Blocking
 from osvc_ha.project.apply.old_directory import is_locked, list_unlocked, lock_directory, unlock_directory
 from osvc_ha.project.apply.reading import read_project
-from osvc_ha.project.records import Record
+from osvc_ha.project.plan.record import Record
 from tests.support.nodes.private_engine import running_engine, why_no_engine
 from tests.support.sites.compose_stack import COMPOSE
 

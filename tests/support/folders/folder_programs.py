@@ -72,12 +72,30 @@ def fill_folder(path, script, *sources):
 
 
 def supply_traefik(mount, dynamic):
-    from osvc_ha.project.apply.handover import supply_files
-    from osvc_ha.project.translate.proxy import Copy, Proxy
+    """Give both nodes Traefik's files, as a revision does. n2 installs its own."""
+    from osvc_ha.machine.ssh import spell_command
+    from osvc_ha.project.apply import trees
+    from osvc_ha.project.apply.handover import resolve_original
+    from osvc_ha.project.translate.proxy import Proxy
 
-    copies = {"compose/certs": Copy(mount, True), "dynamic/compose.yml": Copy(f"{mount}/{dynamic}")}
-    proxy = Proxy(SimpleNamespace(name="traefik", mounts=[SimpleNamespace(source=mount)]), "prod/svc/traefik", {}, {}, copies, {}, {})
-    supply_files(proxy, SimpleNamespace(orders=give_orders(), find_original=str))
+    proxy = Proxy(SimpleNamespace(name="traefik", mounts=[SimpleNamespace(source=mount)]), "prod/svc/traefik", {}, {}, {}, {}, {})
+    originals = [resolve_original(source, proxy, SimpleNamespace(find_mounted=str)) for source in (mount, f"{mount}/{dynamic}")]
+    sums = list(map(trees.sum_tree, originals))
+    for total, original in zip(sums, originals):
+        for node in ("n1", "n2"):
+            trees.keep_tree("prod", total, original, node, give_orders())
+    install_traefik(*sums)
+    subprocess.run(spell_command("n2", [sys.executable, __file__, "install_traefik", *sums]), check=True)
+
+
+def install_traefik(certificates, dynamic):
+    from osvc_ha.project.apply.trees import install_files
+    from osvc_ha.project.plan.revision import Files, Tree
+    from osvc_ha.project.translate.proxy import locate_directory
+
+    root = locate_directory("prod/svc/traefik")
+    copies = [Tree("compose/certs", "", certificates, True), Tree("dynamic/compose.yml", "", dynamic)]
+    install_files("prod", Files(root, copies, {"hop.key": ("key", 0o600)}, [f"{root}/compose", f"{root}/dynamic"]), give_orders())
 
 
 if __name__ == "__main__":

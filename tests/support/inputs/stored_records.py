@@ -140,10 +140,8 @@ def check_alerts(folder, writes):
 def store_project(record, orders):
     """Store the record of a deploy."""
     records = find_module("project.records", "projects.records")
-    if hasattr(records, "store_records"):
-        records.store_records(record.name, record, None, orders)
-    else:
-        records.store_values(record.name, records.OF_DEPLOYS, {records.DEPLOYED: records.write_record(record)}, orders)
+    describe = getattr(records, "write_record", None) or records.RECORD_FORMAT.describe
+    records.store_values(record.name, records.OF_DEPLOYS, {records.DEPLOYED: describe(record)}, orders)
 
 
 def check_project(folder, writes):
@@ -151,10 +149,11 @@ def check_project(folder, writes):
     backups = find_module("project.backup.settings", "projects.settings")
     warnings = find_module("project.backup.warnings", "projects.warnings")
     orders = keep_secs_in(folder)
-    place = records.Place("shop_db", "db", "/data", "shop/svc/db", "", True, "patroni", "sha256:1", "999:999", ("base",))
-    image = records.Image("postgres:17", "sha256:1", "", "shop/svc/db")
+    types = find_module("project.plan.record", "projects.records")
+    place = types.Place("shop_db", "db", "/data", "shop/svc/db", "", True, "patroni", "sha256:1", "999:999", ("base",))
+    image = types.Image("postgres:17", "sha256:1", "", "shop/svc/db")
     files = {"/srv/shop/.env": (f"KEY={PASSWORD}\n", 0o600, "0:0")}
-    record = records.Record("shop", "n1", "/srv/shop", "/srv/shop/opensvc", ["/srv/shop/compose.yml"], [], files, ["db"], [place], [image])
+    record = types.Record("shop", "n1", "/srv/shop", "/srv/shop/opensvc", ["/srv/shop/compose.yml"], [], files, ["db"], [place], [image])
     settings = backups.Settings(PASSWORD, "sftp:n4:/backups", {"NAME": "value"}, 3, ("n2", "n3"), "nightly")
     cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True)}, {})
     if writes:

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from osvc_ha.admin.doctor import encryption, planned
-from osvc_ha.cli import doctor, importing
+from osvc_ha.cli import doctor, timers
 
 
 @pytest.mark.parametrize(("module", "slow"), [("zlib", ("n1", "n2")), ("Cryptodome.Cipher.AES", ())])
@@ -25,13 +25,13 @@ def test_what_each_running_daemon_has_loaded_counts(module, slow, tmp_path, monk
         assert encryption.find_slow_encryption("n1", ("n1", "n2", "n3"), host) == slow
 
 
-@pytest.mark.parametrize("step", [importing._foresee_timers, importing._shorten_timers])
+@pytest.mark.parametrize("step", [timers.foresee_timers, timers.shorten_timers])
 def test_an_import_keeps_the_timers_and_names_the_slow_peer(step, spoilt, monkeypatch, host):
     """In its trial and after the move, with the remedy."""
     facts = spoilt(agent={"systems": ("application",)}, slow_encryption=("n2",))
-    for module in (doctor, importing, planned):
+    for module in (doctor, timers, planned):
         monkeypatch.setattr(module, "gather", lambda *_: facts)
-    monkeypatch.setattr(importing, "TIMERS", ("takeover",))
+    monkeypatch.setattr(timers, "TIMERS", ("takeover",))
     monkeypatch.setattr(doctor, "_of_peer", lambda *_: [])
     (warning,) = step(host)
     assert "timers stay as they are: agent 2.1 on n2 " in warning and "install -y python3-pycryptodome" in warning

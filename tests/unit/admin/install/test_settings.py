@@ -3,9 +3,9 @@
 import pytest
 
 from osvc_ha.admin.install.settings import Configs, list_notes, plan_settings
-from osvc_ha.cli.importing import refuse_without_quorum
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.project.apply.importing import refuse_without_quorum
 
 ARBITRATOR = {"arbitrator#1": {"uri": "elsewhere:22"}}
 

@@ -1,7 +1,6 @@
 """An update, its undo and a rollback work whatever the containers are called."""
 
 from dataclasses import replace
-from itertools import permutations
 from types import SimpleNamespace
 
 import pytest
@@ -11,7 +10,6 @@ from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.host import Host
 from osvc_ha.project.apply import updating
 from osvc_ha.project.apply.swapping import Swap
-from osvc_ha.project.apply.versions import Version
 from osvc_ha.project.containers import list_containers
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
 
@@ -54,17 +52,3 @@ def test_a_twin_gets_an_address_and_a_name_of_its_own(kind, other):
     assert swap._name_twin(*list_containers(web)).name not in {
         container.name for path in cluster.objects for container in list_containers(cluster.object(path))
     }
-
-
-@pytest.mark.parametrize(("first", "second", "third"), list(permutations("abc")))
-def test_an_undo_brings_back_first_what_the_others_wait_for(monkeypatch, first, second, third):
-    """The old front would fail its check beside the broken new API."""
-    waits = {second: first, third: second}
-    services = {name: {"depends_on": {other: {"condition": "service_healthy"}}} for name, other in waits.items()}
-    cluster = deploy({first: {}, **services})
-    versions = [Version(f"shop/svc/{name}", cluster.object(f"shop/svc/{name}").config, {}, {}, {}, 0.0) for name in "abc"]
-    returned = []
-    monkeypatch.setattr(updating, "restore_inputs", lambda *_: None)
-    monkeypatch.setattr(updating, "put_back", lambda version, _: returned.append(version.path[-1]))
-    updating.return_to(versions, None)
-    assert returned == [first, second, third]

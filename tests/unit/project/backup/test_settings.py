@@ -2,12 +2,11 @@
 
 import pytest
 
-from osvc_ha.cli.project_backup import change_settings
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.backup.restic import hide_login
-from osvc_ha.project.backup.settings import Settings, choose_nodes, read_variables
+from osvc_ha.project.backup.settings import Settings, change_settings, choose_nodes, read_variables
 from osvc_ha.project.translate.renaming import name_project
 
 

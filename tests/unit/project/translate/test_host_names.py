@@ -13,7 +13,7 @@ from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.project.apply.host_names import add_host_names_file, install_host_names_file
-from osvc_ha.project.records import Place, Record
+from osvc_ha.project.plan.record import Place, Record
 from osvc_ha.project.translate.host_names import choose_host_names
 from osvc_ha.systems.application.client.host_names import keep_host_names
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project, save  # noqa: F401

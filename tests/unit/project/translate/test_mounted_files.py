@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cli.importing import choose_way, one_folder
+from osvc_ha.cli.import_folder import choose_way, one_folder
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.apply import edits, output, reading
+from osvc_ha.project.plan.revision import Service
 from osvc_ha.project.translate import groups
 from osvc_ha.project.translate.services import refuse_deploy
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
@@ -132,7 +133,8 @@ def test_the_next_import_names_each_edited_mount(run):
 class LocalOrders(Orders):
     """Runs programs on this machine, which has no agent."""
 
-    def __init__(self):
+    def __init__(self, cluster):
+        self.read = lambda: cluster
         self.said, self.values = [], {}
         self.local, self.host, self.seconds, self.say = "n1", Host(), 60, self.said.append
 
@@ -141,17 +143,31 @@ class LocalOrders(Orders):
 
 
 @pytest.mark.parametrize(
-    ("original", "copy", "after", "said"),
-    [("edit", "first", "edit", "gets the edit"), ("edit", "own", "own", "is not copied"), ("first", "own", "own", "")],
+    ("original", "copy", "after", "is_refused"),
+    [("edit", "first", "edit", False), ("edit", "own", "own", True), ("first", "own", "own", False)],
 )
-def test_a_deploy_carries_the_edit_of_a_writable_file_unless_the_application_wrote_it(monkeypatch, original, copy, after, said):
-    """An edit also restarts the service, and leaves no checksum in the folder for git."""
-    monkeypatch.setattr(groups, "data_of", lambda path: str(Path("replicated").absolute()))
+def test_an_update_carries_the_edit_of_a_writable_file_or_refuses(monkeypatch, original, copy, after, is_refused):
+    """What the application has written stays. An edit also restarts the service, and leaves no checksum in the folder for git."""
+    monkeypatch.setattr(edits, "data_of", lambda path: str(Path("replicated").absolute()))
     make_files({"site.conf": "first"})
-    cluster = cluster_with(first := convert_mount("site.conf"))
+    first = convert_mount("site.conf")
+    orders = LocalOrders(cluster_with(first))
     make_files({"site.conf": original, "replicated/site.conf": copy})
-    edits.carry_edits(second := convert_mount("site.conf", cluster), cluster.objects, orders := LocalOrders())
-    assert Path("replicated/site.conf").read_text() == after and [said in line for line in orders.said] == ([True] if said else [])
+    second = convert_mount("site.conf", orders.read())
+    service = Service(second.configs["shop/svc/web"], originals={"site.conf": original})
+    assert bool(list(edits.find_conflicts("shop/svc/web", service, orders))) == is_refused
+    edits.carry_edits("shop/svc/web", service, orders)
+    assert Path("replicated/site.conf").read_text() == after
     before, now = (result.configs["shop/svc/web"]["env"] for result in (first, second))
     assert (before["compose_digest"] != now["compose_digest"]) == (original == "edit") and first.files() == second.files()
     assert orders.values.items() <= now.items()
+
+
+@pytest.mark.parametrize(("copy", "since", "is_refused"), [("old", 0, True), ("edit", 0, False), ("old", 2**40, False)])
+def test_an_update_refuses_an_edit_that_no_container_would_see(monkeypatch, copy, since, is_refused):
+    """It is in the original of a replicated folder. The refusal ends when the copy has it too."""
+    monkeypatch.setattr(groups, "data_of", lambda path: str(Path("replicated").absolute()))
+    make_files({"conf/Caddyfile": "edit", "replicated/conf/Caddyfile": copy})
+    result = convert_mount("conf")
+    found = list(edits.find_lost_edits(result, ["shop/svc/web:conf"], since, LocalOrders(cluster_with(result))))
+    assert ["conf/Caddyfile was edited" in line and ":ro" in line for line in found] == ([True] if is_refused else [])

@@ -7,7 +7,7 @@ import pytest
 from osvc_ha.cluster.types import Object
 from osvc_ha.project.apply.node_folders import list_node_folders, match_nodes
 from osvc_ha.project.backup.points import name_place
-from osvc_ha.project.records import Place, Record
+from osvc_ha.project.plan.record import Place, Record
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
 
 NODES = ("n1", "n2", "n3")

@@ -4,11 +4,11 @@ import os
 
 import pytest
 
-from osvc_ha.cli import importing
+from osvc_ha.cli import timers
 from tests.support.calls.command_line import bare_node  # noqa: F401
 
 
-@pytest.mark.parametrize("step", [importing._foresee_timers, importing._shorten_timers])
+@pytest.mark.parametrize("step", [timers.foresee_timers, timers.shorten_timers])
 def test_timers_that_cannot_be_read_are_a_warning(step, tmp_path, monkeypatch, host):
     """An error would hide the result of a trial, and make a finished move look like a failed one."""
     (tmp_path / "om").symlink_to("/bin/true")
