@@ -82,7 +82,7 @@ def fail_a_copy(lab, line):
 
 
 def move_in(lab):
-    for number, line in enumerate(line.replace("auto", "copies") for line in lines("compose")):
+    for number, line in enumerate(line.replace("auto", "copies") for line in lines("compose", "Step by step")):
         if "--yes" in line:
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")

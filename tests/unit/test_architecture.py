@@ -28,7 +28,7 @@ PURE = sorted(
     + [PACKAGE / "admin/operations" / "questions.py", PACKAGE / "plugins/sentinel" / "listeners.py"]
     + [PACKAGE / "plugins" / "questions.py", PACKAGE / "plugins" / "findings.py"]
     + [PACKAGE / "node/alerts" / f"{name}.py" for name in ("findings", "ledger", "messages")]
-    + [*(PACKAGE / "project/translate").glob("*.py")]
+    + [*(PACKAGE / "project/translate").glob("*.py"), *(PACKAGE / "project/plan").glob("*.py")]
     + [file for file in (PACKAGE / "admin/audit").glob("*.py") if file.name != "gather.py"]
     + [
         PACKAGE / "admin/install" / "state.py",

@@ -28,7 +28,7 @@ NETWORK = "com.docker.compose.network"
 LOCK = "osvc_ha.lock"
 OF_NETWORK = "osvc_ha.lock.network"
 OF_CONTAINER = "osvc_ha.lock.container"
-ADVICE = "The data here is old: the cluster runs this project. Use `osvc-ha run|exec|start|leave {project}`"
+ADVICE = "The data here is old: the cluster runs this project. Use osvc-ha: run, exec, start or leave {project}"
 ADVICE_AS_NAME = "OLD-DATA--this-project-runs-in-the-cluster--see--osvc-ha-status-"
 SECONDS = 60.0
 

@@ -19,7 +19,7 @@ from tests.support.sites.spanned_nodes import ASK, ECHO, MAKE_IMAGE
 
 pytestmark = pytest.mark.timeout(1500)
 HOME = "/root/town"
-_, DEPLOY, TRIAL, MOVE = lines("compose")[:4]
+_, DEPLOY, TRIAL, MOVE = lines("compose", "Step by step")[:4]
 ALL = {"front", "seed", "auth", "api", "game", "exporter", "dashboard", "editor", "preview"}
 BACK = {"seed", "auth", "api"}
 

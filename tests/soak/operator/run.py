@@ -1,4 +1,4 @@
-"""`make soak-operator`: random commands, edits and faults under a generated project, on nodes that boot. Exit code 1: something did not hold."""
+"""`make soak-operator`: random commands, edits and faults under a generated project. Exit code 1: something did not hold."""
 
 from __future__ import annotations
 
@@ -28,9 +28,8 @@ def operate(lab: HeldLab, options: argparse.Namespace) -> bool:
     chance = random.Random(options.seed)
     steps = options.only or chance.choices(list(WEIGHTS), list(WEIGHTS.values()), k=options.count)
     operator = Operator(lambda name: Stage(lab, name, say), chance, 9000 + 10 * (options.seed % 90))
-    say(
-        f"seed {options.seed}: {operator.site.name}, with {', '.join((*operator.site.containers, *operator.site.stores))}: {' '.join(steps)}"
-    )
+    parts = ", ".join((*operator.site.containers, *operator.site.stores))
+    say(f"seed {options.seed}: {operator.site.name}, with {parts}: {' '.join(steps)}")
     try:
         operator.begin()
         operator.check()

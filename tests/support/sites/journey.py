@@ -11,7 +11,7 @@ from tests.support.nodes import boot_image
 from tests.support.sites import gitea_site
 from tests.support.sites.gitea_site import HOME
 
-*PREPARE, TRIAL, MOVE = lines("compose")
+*PREPARE, TRIAL, MOVE = lines("compose", "Step by step")
 
 
 def why_not():

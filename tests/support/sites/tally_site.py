@@ -20,9 +20,7 @@ STEPS = (
     "./make-images",
     "docker compose up --detach",
     FIRST_WRITE,
-    "osvc-ha import compose --replicate auto",
-    "osvc-ha import compose --deploy",
-    "osvc-ha import data --yes",
+    "osvc-ha import compose --yes",
     f"touch {DONE}; sync",
 )
 

@@ -49,14 +49,16 @@ def test_auto_keeps_the_way_of_a_deployed_service_and_another_way_is_refused():
         refuse_deploy(convert_image("own:1", cluster, "snapshots"), cluster)
 
 
-def test_the_first_run_prints_the_command_that_lets_everything_move(run):
+def test_an_import_without_replication_prints_the_command_that_lets_everything_move(run):
     """A database and the uploads of its application are in one folder. A device pins its service anyway."""
     services = {
         "db": {"image": "mariadb", "volumes": ["./db:/var/lib/mysql"]},
         "blog": {"depends_on": ["db"], "volumes": ["./uploads:/uploads"]},
         "camera": {"devices": ["/dev/null"], "volumes": ["./films:/films"]},
     }
-    (advice,) = re.findall("to let shop/svc/blog move, run `osvc-ha import compose (.*)`", run(services, "--together=blog,db").out)
+    (advice,) = re.findall(
+        "to let shop/svc/blog move, run `osvc-ha import compose (.*)`", run(services, "--together=blog,db", "--replicate=no").out
+    )
     assert "to let" not in run(services, *advice.split()).out
     folders = re.findall("source=(/var/lib/osvc_ha[^,]+)", written()["opensvc/svc/blog.conf"])
     assert folders == [f"/var/lib/osvc_ha/folders/shop.blog/data/{name}" for name in ("db", "uploads")]

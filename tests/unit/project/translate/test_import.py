@@ -85,7 +85,7 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
 )
 def test_the_report_says_what_cannot_move_or_has_changed(run, fields, words):
     """Also when the user asks for copies of everything."""
-    assert run({"web": fields}, "--replicate=copies").code == 0
+    assert run({"web": fields}, "--replicate=copies", "--everywhere=no", "--movable=no").code == 0
     assert words in written()["opensvc/report.txt"] and "osvc.l4" not in written()["opensvc/svc/web.conf"]
 
 

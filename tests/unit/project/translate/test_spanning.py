@@ -193,7 +193,9 @@ def test_the_summary_of_sixty_containers_fits_on_a_screen(run):
         editor={"volumes": [".:/project"]},
         ddns={"network_mode": "host"},
     )
-    lines = run(services).out.splitlines()
+    defaults = json.loads(run(services, "--dry-run", "--format=json").out)["containers"]
+    assert defaults == {"move": 57, "stores": 0, "everywhere": 1, "stay": 2}
+    lines = run(services, "--replicate=no", "--everywhere=no", "--movable=no").out.splitlines()
     assert len(lines) < 24 and "containers: 0 moving, 0 replicated, 0 on every node, 60 staying on n1" in lines
     assert [line.split(":")[0] for line in lines if line.startswith("  ")][1:] == ["  ddns", "  editor"]
     options = lines[-1].split("`")[1].split()[3:]
