@@ -106,7 +106,7 @@ def keep_copy(config: Any, data: Path, host: Host) -> None:
 
 def rename_group(name: str, generation: str) -> str:
     """Return the name that a group of servers has in a generation, whichever it has now."""
-    return re.sub(r"_r\d+\Z", "", name) + generation.replace(".", "_")
+    return re.sub(r"\.r\d+\Z", "", name) + generation
 
 
 def load_adoption(system: str) -> Adoption:

@@ -65,7 +65,20 @@ class InImage(Protocol):
 
 def name_container(config: InImage, part: str) -> str:
     """Return the name of one of a member's containers."""
-    return f"osvc_ha.{short_name(config.path)}.{part}.{hashlib.sha256(config.directory.encode()).hexdigest()[:6]}"
+    return f"osvc_ha.{short_name(config.path)}.{part}.{name_directory(config.directory)}"
+
+
+def name_directory(directory: str) -> str:
+    """Return the end of the name of each container that has its data there."""
+    return hashlib.sha256(directory.encode()).hexdigest()[:6]
+
+
+def remove_containers(config: InImage, host: Host) -> None:
+    """Remove all containers of the member in this directory."""
+    engine = open_engine(config.engine, host, SECONDS)
+    for name in [container.name for container in engine.list_containers()]:
+        if name.startswith(f"osvc_ha.{short_name(config.path)}.") and name.endswith(f".{name_directory(config.directory)}"):
+            engine.discard_container(name)
 
 
 def confine_account(config: InImage) -> tuple[str, ...]:

@@ -108,7 +108,7 @@ class Forecast:
     def spell_edit(self, path: str, change: str) -> str:
         """Return the command that opens a service's config, with the change to make there. The next import would undo such a change."""
         if self.is_imported(path):
-            return f"osvc-ha import compose --deploy  # after this change of the project: {change}"
+            return f"osvc-ha update {path.partition('/')[0]} --yes  # after this change of the project: {change}"
         return f"{spelled(self.cluster.agent, 'edit', path=path)}  # {change}"
 
     def is_local(self, folder: str) -> bool:

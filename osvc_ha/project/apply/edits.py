@@ -23,7 +23,7 @@ from osvc_ha.project.translate.containers import is_within
 from osvc_ha.project.translate.groups import Group
 from osvc_ha.project.translate.services import Import
 
-CARRIED = "--deploy gives it to the service"
+CARRIED = "`osvc-ha update` gives it to the service"
 
 
 def describe_edits(result: Import, since: float) -> list[str]:

@@ -25,6 +25,7 @@ from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.peers import answerable
 from osvc_ha.plugins.adoption import load_adoption
+from osvc_ha.plugins.containers import remove_containers
 from osvc_ha.project.backup.staging import STAGING
 from osvc_ha.project.ledger import files
 from osvc_ha.project.plan.head import Head
@@ -151,5 +152,7 @@ def _forget_other_generations(service: Object, store: Store, orders: Orders) -> 
     folder, name = os.path.split(directory)
     for other in _list_other_generations(folder, [name], orders.host):
         values = choose_generation(service, store.kind, other.removeprefix(strip_generation(other)))
-        load_adoption(KINDS[store.kind].system).forget(read_planned_config(service, store.kind, values), orders.read(), orders.host)
+        config = read_planned_config(service, store.kind, values)
+        remove_containers(config, orders.host)
+        load_adoption(KINDS[store.kind].system).forget(config, orders.read(), orders.host)
         yield other

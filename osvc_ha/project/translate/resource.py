@@ -308,7 +308,7 @@ class Resource:
         elif mount.source in group.carried:
             path = f"{locate_carried(group.path)}/{group.carried[mount.source]}"
             fields["source"] = path
-            keys.note("source", CHANGED, f"each node has a copy, as {path}; repeat --deploy after a change of the original")
+            keys.note("source", CHANGED, f"each node has a copy, as {path}; `osvc-ha update` carries a change of the original")
         elif mount.writable and mount.is_data and group.everywhere:
             keys.note("source", CHANGED, "each node has its own")
         elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
@@ -353,8 +353,8 @@ class Resource:
             self._add_option("gpus", "all")
         keys.take("image")
         keys.take("profiles")
-        keys.take("build", f"`docker compose build` makes {self._container.image}, and --deploy copies that image to the other nodes")
-        keys.take("pull_policy", "--deploy gives each node the image of this one, so a failover needs no registry")
+        keys.take("build", f"`docker compose build` makes {self._container.image}, and the other nodes get that image from this one")
+        keys.take("pull_policy", "each node gets the image of this one, so a failover needs no registry")
 
     def _carry_lifecycle(self) -> None:
         keys = self._keys

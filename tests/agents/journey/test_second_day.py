@@ -245,7 +245,9 @@ def test_a_power_cut_gives_one_message_and_the_log_goes_on(lab):
 
 
 def test_a_backup_is_scheduled_listed_and_verified(lab):
-    """The audit asks for a schedule, and then for a repository off-site. The agents run the schedule on one node."""
+    """The import has made a schedule. The audit asks for one, and then for a repository off-site. The agents run it on one node."""
+    assert SCHEDULE not in attempt(lab, "osvc-ha audit").out
+    run(lab, "osvc-ha backup gitea --schedule none")
     assert SCHEDULE in attempt(lab, "osvc-ha audit").out
     run(lab, "osvc-ha backup site --schedule @1m --keep 1")
     lab.wait("a scheduled backup", lambda: "last good backup" in lab.osvc_ha("n3", "status", "site").out)
@@ -292,19 +294,19 @@ def test_bad_input_a_failover_during_a_backup(lab):
 
 
 def test_a_restore_in_place_needs_yes_and_keeps_what_it_replaces(lab):
-    """The first try loses a node on its way, and is repeated."""
+    """The first try loses a node while it copies, and leaves Gitea as it was. The second one works without that node."""
     lab.user.commit("n1", "after-the-backup")
     assert "nothing was changed" in run(lab, IN_PLACE.removesuffix(" --yes"))
     lab.user.assert_reads_all("n3")
-    lab.user.files.pop()
     with running(lab, "n1", f"{IN_PLACE} --within 60") as restore:
-        await_words(lab, restore, "gitea/svc/db: purging")
+        await_words(lab, restore, "(restore) is stored")
         lab.cut_power("n3")
-        assert restore.wait(900) == 5
-    assert "n3 is down" in attempt(lab, IN_PLACE).out
-    lab.boot("n3")
-    lab.wait("the third node", lambda: "n3" in lab.cluster("n1").alive() and lab.osvc_ha("n1", "status", "prod/svc/ingress").code == 0)
-    assert "gitea serves" in run(lab, IN_PLACE)
+        assert restore.wait(900) != 0
+    lab.wait("Gitea", lambda: lab.user.is_served("n2"))
+    lab.user.assert_reads_all("n2")
+    lab.user.files.pop()
+    assert "gitea serves" in run(lab, IN_PLACE, "n1")
+    return_node(lab, "n3")
     # The client still has the MAC address from before the boot.
     lab.wait("Gitea", lambda: lab.user.is_served("n3"))
     lab.user.assert_reads_all(*NODES)
@@ -322,6 +324,8 @@ def test_a_copy_under_another_name_is_removed_without_a_trace(lab):
     assert len(re.findall(r"n\d keeps /var/lib/osvc_ha/removed/trial-\w+, \d{2,}.\d MB", run(lab, remove))) == 3
     run(lab, "osvc-ha remove site --delete-data --yes")
     places = "find /etc/osvc_ha /var/lib/osvc_ha /var/backups /var/lib/docker/osvc-ha-logs -maxdepth 3 -not -path '*/removed/trial*'"
+    # The number of the last revision stays, so that no node brings an earlier one back.
+    places += " -not -name head.json -not -name claim.json"
     names = f"om '**' ls; docker ps --format {{{{.Names}}}}; docker network ls; nft list ruleset; {places}; true"
 
     def list_traces():

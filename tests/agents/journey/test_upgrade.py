@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 import threading
 from contextlib import contextmanager, suppress
 
@@ -15,7 +16,7 @@ from tests.support.sites.journey import MOVE, attempt, await_copies, begin, tell
 
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.only_on("3")]
 GITEA = "gitea/svc/server"
-SCHEDULE, BACKUP, *_ = lines("second-day", "Backups")
+SCHEDULE, BACKUP, LIST, *_ = lines("second-day", "Backups")
 CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' | sort"
 
 
@@ -30,6 +31,7 @@ def import_gitea(lab):
     for line in (MOVE, SCHEDULE):
         run(lab, line)
     lab.wait("a backup, which the scheduled one may keep out", lambda: attempt(lab, BACKUP, "n1").code == 0)
+    lab.backup = max(re.findall(r"\d+T\d+Z", run(lab, LIST)))
     lab.committed = []
 
 
@@ -74,6 +76,14 @@ def list_files(lab, node):
     return set(json.loads(body))
 
 
+def read_revision(lab):
+    return lab.status("n2", "gitea")[1].get("revisions", {}).get("gitea", {}).get("revision")
+
+
+def list_store_containers(lab):
+    return [line for node in NODES for line in lab.shell(node, CONTAINERS).splitlines() if re.match(r"/osvc_ha.gitea.(db|redis)", line)]
+
+
 def assert_nothing_is_lost(lab, *nodes):
     lab.user.assert_reads_all(*nodes)
     for node in nodes:
@@ -95,5 +105,27 @@ def test_the_nodes_are_upgraded_one_by_one_while_a_user_commits(lab):
             for asked in NODES:
                 assert "Traceback" not in attempt(lab, "osvc-ha status", asked).out
     tell(f"{len(lab.committed)} commits; Gitea was away for {sum(end - start for start, end in gaps):.1f} s")
+    lab.wait("the first revision", lambda: read_revision(lab) == 2)
     assert {node: lab.shell(node, CONTAINERS) for node in NODES} == before
     assert_nothing_is_lost(lab, *NODES)
+
+
+def test_the_first_update_leaves_the_stores_running(lab):
+    """It is typed on a node without the project's directory. The next one finds nothing to do."""
+    before = list_store_containers(lab)
+    assert len(before) >= 2 * len(NODES)
+    run(lab, "osvc-ha update gitea --yes", "n2")
+    lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
+    assert_nothing_is_lost(lab, *NODES)
+    assert list_store_containers(lab) == before
+    assert "no container of gitea has changed" in run(lab, "osvc-ha update gitea --yes")
+    assert attempt(lab, "docker compose up --detach").code != 0
+
+
+def test_the_backup_of_the_last_release_restores(lab):
+    """It is from before the first of the commits."""
+    run(lab, f"osvc-ha restore gitea --backup {lab.backup} --yes")
+    lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
+    lab.user.assert_reads_all(*NODES)
+    assert not list_files(lab, "n2") & set(lab.committed)
+    lab.await_serving()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 from collections.abc import Mapping
@@ -31,7 +30,7 @@ REMOTE = re.compile(r"^\s*repo\d*-type\s*=\s*(?:s3|gcs|azure|sftp)", re.MULTILIN
 
 def name_container(config: Config) -> str:
     """Return the name of Patroni's container. A scope is unique only within its etcd."""
-    return f"osvc_ha.{config.scope}.{hashlib.sha256(config.directory.encode()).hexdigest()[:6]}"
+    return f"osvc_ha.{config.scope}.{containers.name_directory(config.directory)}"
 
 
 def supply_scripts(config: Config, patroni: str, host: Host) -> list[str]:

@@ -196,7 +196,7 @@ def test_only_an_instance_on_every_node_sees_all_containers(world, nodes, named)
 def test_an_imported_service_is_changed_in_its_project(world, change):
     """The next import would undo a command of om."""
     (finding,) = world.set(f"shop env.{PROJECT}=shop", f"shop {change}").report().findings
-    assert finding.remedy.startswith("osvc-ha import compose --deploy  # after this change of the project")
+    assert finding.remedy.startswith("osvc-ha update prod --yes  # after this change of the project")
 
 
 def test_a_parent_that_is_lost_with_its_only_node_holds_nothing_up(world):

@@ -126,8 +126,8 @@ def test_the_next_import_names_each_edited_mount(run):
     assert "has changed" not in run(services, "--replicate=copies").out
     for name in edited:
         os.utime(name, (0, Path("opensvc/.written").stat().st_mtime + 1))
-    found = re.findall(r"/(\w)[.\w]* has changed since the last import; (\S+)", run(services).out)
-    assert found == [("a", "--deploy"), ("b", "--deploy"), ("c", "--deploy"), ("d", "once")]
+    found = re.findall(r"/(\w)[.\w]* has changed since the last import; (?:`osvc-ha )?(\w+)", run(services).out)
+    assert found == [("a", "update"), ("b", "update"), ("c", "update"), ("d", "once")]
 
 
 class LocalOrders(Orders):
