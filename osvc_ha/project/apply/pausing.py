@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
 from osvc_ha.host import Host
@@ -11,7 +10,6 @@ from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.machine.one_offs import end_one_offs
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
-from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.terminal.targets import find_target
 from osvc_ha.project.containers import RUNNING, list_rows
 
@@ -53,13 +51,15 @@ def stop_store(path: str, orders: Orders) -> None:
     """Do the same for a store. Its leader comes last, so it hands nothing over, and the agents need not agree on anything."""
     orders.freeze(path)
     members = orders.read().object(path).placed()
-    leader = ""
-    with suppress(HaError):
-        leader = find_target(path, "", None, None, "", "drill").leader() if len(members) > 1 else ""
-    for nodes in ([node for node in members if node != leader], [node for node in members if node == leader]):
-        of_each(lambda node: orders.act(path, "stop_instance", node), nodes)
-    orders.host.wait(lambda: not orders.read().object(path).placed(), REPORT_SECONDS, EVERY)
+    leader = find_target(path, "", None, None, "", "drill").state()[0] if len(members) > 1 else ""
+    _stop_instances(path, [node for node in members if node != leader], orders)
+    _stop_instances(path, [node for node in members if node == leader], orders)
     stop_service(path, orders)
+
+
+def _stop_instances(path: str, nodes: Sequence[str], orders: Orders) -> None:
+    of_each(lambda node: orders.act(path, "stop_instance", node), nodes)
+    orders.host.wait(lambda: not {*orders.read().object(path).placed()} & {*nodes}, REPORT_SECONDS, EVERY)
 
 
 def start_frozen(path: str, nodes: Sequence[str], orders: Orders) -> None:

@@ -13,12 +13,13 @@ from osvc_ha.cluster.images import Image
 from osvc_ha.cluster.imported import DATA, DIGEST, GENERATION
 from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import HaError, UnsafePlan
+from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
 from osvc_ha.project.apply import changing
 from osvc_ha.project.apply.converging import Converger, describe_found
 from osvc_ha.project.apply.sources import read_templates
 from osvc_ha.project.ledger import files
 from osvc_ha.project.ledger.watching import plan_here
+from osvc_ha.project.ledger.writer import Busy, claim_project
 from osvc_ha.project.plan.head import OldContainer, Stage
 from osvc_ha.project.plan.pinning import pin_service
 from osvc_ha.project.plan.revision import Files, Revision, Service, Store, Tree, Verb, name_generation, name_moved
@@ -262,3 +263,44 @@ def test_the_cluster_runs_exactly_one_revision_after_each_step(seed, monkeypatch
     for kind in operator.chance.choices(list(STEPS), list(STEPS.values()), k=40):
         operator.take_step(kind)
         operator.check()
+
+
+@pytest.fixture
+def operator(monkeypatch):
+    operator = Operator(0, monkeypatch)
+    operator.import_site()
+    return operator
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_second_command_says_that_it_waits_and_then_gives_up(operator, node):
+    """Its turn comes when the first has ended."""
+    world = operator.world
+    second = Orders(world.machines[node])
+    with changing.open_change(operator.project, Orders(world.machines["n1"])):
+        with pytest.raises(Busy, match=r"another command works on \S+, on n1"), changing.open_change(operator.project, second):
+            pass
+        assert world.said[-1] == f"waiting for another command that works on {operator.project}, on n1"
+    with changing.open_change(operator.project, second) as writer:
+        assert writer.current == operator.read_current()
+
+
+def test_a_node_without_a_majority_gets_no_turn(operator):
+    """The head stays as it was."""
+    head = operator.read_head()
+    for node in ("n2", "n3"):
+        operator.world.cut_power(node)
+    with pytest.raises(UnsafePlan, match="majority"), claim_project(operator.project, Orders(operator.world.machines["n1"])):
+        pass
+    assert operator.read_head() == head
+
+
+def test_no_rollback_leads_behind_a_restore(operator):
+    """The version before would get the data that the restore has replaced."""
+    for verb, site in ((Verb.UPDATE, replace(operator.site, secret=2)), (Verb.RESTORE, operator.site)):
+        while not operator.command(verb, site):
+            pass
+        before = operator.read_head().before
+        assert bool(before) == (verb is Verb.UPDATE)
+    with pytest.raises(ConfigError, match="has had no update since its restore"):
+        write_rollback(operator.project, operator.read_current(), None, "", 9, 0.0)
