@@ -288,6 +288,9 @@ def _find_supply_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
         source = next((node for node in examined if node not in lacking), "NODE")
         for node in lacking:
             yield f"{node} lacks the {need}", spell_supply(need, source, node, forecast.cluster)
+    if forecast.is_imported(path):
+        # A new node gets a project's images from the others.
+        return
     for need in filter(forecast.is_built, needs):
         yield f"the {need} is only built, so a new node cannot fetch it", forecast.spell_edit(path, "name an image from a registry")
 

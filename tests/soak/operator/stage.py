@@ -11,12 +11,13 @@ import time
 
 from osvc_ha.project.translate.project import make_allowed_name
 from tests.support.clusters.boot_lab import FOR_A_PERSON
-from tests.support.clusters.held_lab import OUTSIDE, LabError
+from tests.support.clusters.held_lab import OUTSIDE, TREE, LabError
 from tests.support.sites import tally_site
 
 ALL_NODES = ("n1", "n2", "n3", "n4")
 COMMAND_SECONDS = 900
 PATIENCE = 300
+TRANSCRIPT = TREE / "build/soak/commands.log"
 PID = "/run/operator.pid"
 BUILD = """cd $(mktemp -d); chmod 755 .; mkdir bin www; cp /usr/bin/busybox bin
 for name in $(busybox --list); do test -e bin/$name || ln -s busybox bin/$name; done
@@ -70,6 +71,9 @@ class Stage:
         """Return the output of a command of osvc-ha."""
         self.say(f"    {node}: osvc-ha {words}")
         done = self.lab.run(node, f"cd {directory}; osvc-ha {words} 2>&1", COMMAND_SECONDS)
+        TRANSCRIPT.parent.mkdir(parents=True, exist_ok=True)
+        with TRANSCRIPT.open("ab") as transcript:
+            transcript.write(f"\n{time.strftime('%X')} {node}: osvc-ha {words}\n".encode() + done.stdout)
         if done.returncode not in codes or b"Traceback" in done.stdout:
             raise Wrong(f"`osvc-ha {words}` on {node} has ended with {done.returncode}:\n{done.stdout.decode()[-6000:]}")
         return done.stdout.decode()

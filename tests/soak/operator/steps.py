@@ -190,7 +190,7 @@ class Operator:
         if stage.down:
             stage.say(f"    {stage.down} returns")
             stage.return_node()
-        if stage.await_rest() or stage.lab.shell(stage.living[0], f"om '{stage.project}/svc/*' ls").partition("\n")[2].strip():
+        if stage.await_rest() or f"{stage.project}/svc/" in stage.lab.shell(stage.living[0], "om '**' ls"):
             raise Wrong("the cluster still has the project")
 
     def _leave(self):

@@ -192,6 +192,11 @@ def test_only_an_instance_on_every_node_sees_all_containers(world, nodes, named)
     assert ("the engine's socket" in world.said()) == named
 
 
+def test_a_built_image_of_a_project_is_no_risk(world):
+    """Each node gets it from the others."""
+    assert not world.set(f"shop env.{PROJECT}=shop", "shop env.image=localhost/shop:1").report().findings
+
+
 @pytest.mark.parametrize("change", ["env.image=example/shop", "env.container_args=-e DB_HOST=n2"])
 def test_an_imported_service_is_changed_in_its_project(world, change):
     """The next import would undo a command of om."""
