@@ -42,7 +42,7 @@ from osvc_ha.project.translate.resource import mounts_any
 from . import adopting, handover, networking
 from .adopting import StoreAdoption
 from .deploying import Deployment
-from .pausing import start_frozen, stop_own_containers, stop_store
+from .pausing import start_frozen, stop_own_containers, stop_replicas, stop_store
 
 EVERY = 0.5
 ENDED = "not running"
@@ -109,6 +109,13 @@ class Cutover:
             adoption.clear()
             adoption.copy_ahead()
         self._copy_stores([one for one in self._adoptions if one.server in self._deployment.servers.values()])
+        orders.for_each(self._thin_out, [one.path for one in self._adoptions if one.is_beside], "preparing the stores' stop")
+
+    def _thin_out(self, orders: Orders, path: str) -> None:
+        """Do as much of a store's stop as no client notices."""
+        orders.freeze(path)
+        if load_adoption(KINDS[self._deployment.result.stores[path].kind].system).begins_alone:
+            stop_replicas(path, orders)
 
     def _provision_ahead(self, orders: Orders, path: str) -> None:
         """Write a new service's files on this node, which its first start would do while its clients wait."""
@@ -164,7 +171,9 @@ class Cutover:
             return
         deployment = self._deployment
         orders = self._orders
-        self._served = handover.ask_old_proxy(proxy, deployment)
+        served = handover.ask_old_proxy(proxy, deployment)
+        # Paused services start only after this step, and their health is awaited then.
+        self._served = [] if self._paused else served
         if self._new_proxy:
             config = self._changed.pop(proxy.path, None)
             if config:
@@ -174,7 +183,7 @@ class Cutover:
             others = [node for node in cluster.alive() if node != orders.local]
             of_each(lambda node: orders.act(proxy.path, "provision_leader", node), others)
             for node in others:
-                handover.refuse_other_certificates(proxy, self._served, node, address_of(cluster.node(node), cluster.resolved), deployment)
+                handover.refuse_other_certificates(proxy, served, node, address_of(cluster.node(node), cluster.resolved), deployment)
 
     def _stop_earlier_services(self) -> None:
         """A container may pass from one service to another, and each has to know the bindings of the others."""

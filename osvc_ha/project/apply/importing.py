@@ -85,7 +85,7 @@ def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) 
     try:
         return outcome._replace(lines=[*lines, *taking.begin_backups(project, orders)])
     except HaError as error:
-        failure = f"{project} runs, and has no backup yet: {error}; run `osvc-ha backup {project} --schedule nightly`"
+        failure = f"{project} runs, and has no backup yet: {error}; run `osvc-ha backup {project}`"
         return outcome._replace(lines=lines, failures=[*outcome.failures, failure])
 
 

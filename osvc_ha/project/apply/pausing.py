@@ -50,11 +50,17 @@ def stop_service(path: str, orders: Orders) -> None:
 def stop_store(path: str, orders: Orders) -> None:
     """Do the same for a store. Its leader comes last, so it hands nothing over, and the agents need not agree on anything."""
     orders.freeze(path)
+    stop_replicas(path, orders)
+    _stop_instances(path, orders.read().object(path).placed(), orders)
+    stop_service(path, orders)
+
+
+def stop_replicas(path: str, orders: Orders) -> None:
+    """Stop all members of a frozen store but its leader."""
     members = orders.read().object(path).placed()
     leader = find_target(path, "", None, None, "", "drill").state()[0] if len(members) > 1 else ""
-    _stop_instances(path, [node for node in members if node != leader], orders)
-    _stop_instances(path, [node for node in members if node == leader], orders)
-    stop_service(path, orders)
+    if leader:
+        _stop_instances(path, [node for node in members if node != leader], orders)
 
 
 def _stop_instances(path: str, nodes: Sequence[str], orders: Orders) -> None:

@@ -133,14 +133,20 @@ def store_settings(project: str, settings: Settings, orders: Orders) -> None:
 
 def schedule_backups(project: str, settings: Settings, template: Sections, orders: Orders) -> None:
     """Have the agents run the schedule, by a service on every node."""
+    if configure_schedule(project, settings, template, orders):
+        orders.start(locate_scheduler(project))
+
+
+def configure_schedule(project: str, settings: Settings, template: Sections, orders: Orders) -> bool:
+    """Write that service's config. False if the project has no such service, and needs none."""
     path = locate_scheduler(project)
     config = _write_scheduler(project, settings, template, orders.agent)
     found = orders.read().objects.get(path)
     if found is None and settings.schedule in ("", "none"):
-        return
+        return False
     if found:
         orders.set_values(path, {key: value for key, value in config["env"].items() if key != "nodes"})
     else:
         orders.stop_and_configure(path, config)
     store_values(project, OF_BACKUPS, {SINCE: orders.host.now()}, orders)
-    orders.start(path)
+    return True

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION
+from osvc_ha.cluster.projects import locate_scheduler
 from osvc_ha.machine import scratch as scratches
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
@@ -16,16 +18,19 @@ from osvc_ha.project.apply.host_names import add_host_names_file
 from osvc_ha.project.apply.node_folders import add_node_folders
 from osvc_ha.project.apply.removal import spell_size
 from osvc_ha.project.backup import points, repositories, staging
+from osvc_ha.project.backup.restic import hide_login
 from osvc_ha.project.backup.settings import (
     SCHEDULE,
     Settings,
     choose_nodes,
+    configure_schedule,
     find_settings,
     make_settings,
     schedule_backups,
     store_settings,
 )
 from osvc_ha.project.backup.warnings import recording_task
+from osvc_ha.project.plan.record import Record
 from osvc_ha.project.records import read_record
 
 STEP_SECONDS = 180.0
@@ -36,16 +41,36 @@ PASSWORDS = Path("/root")
 
 def begin_backups(project: str, orders: Orders) -> list[str]:
     """Take the first backup of a project, schedule the next, and return what its user has to know. Settings that exist stay."""
-    stored = find_settings(project, orders.host)
+    record = _read_saveable(project, orders)
     orders.say(f"backing {project} up")
-    taken = take_backup(project, stored or make_settings(), stored is None, orders)
-    settings = find_settings(project, orders.host)
-    assert settings
+    stored = find_settings(project, orders.host) or make_settings()
+    settings = choose_nodes(stored._replace(schedule=stored.schedule or NIGHTLY), record.home, orders.read())
+    store_settings(project, settings, orders)
     file = PASSWORDS / f"{project}.backup-password"
     orders.host.replace(file, f"{settings.password}\n", 0o600)
-    scheduled = set_up_backups(project, settings, settings.schedule or NIGHTLY, False, orders)
+    quiet = orders.quietly()
+    is_scheduled = configure_schedule(project, settings, template_of("network", orders.host, orders.agent), quiet)
+    with ThreadPoolExecutor(1) as beside:
+        # The agents need seconds for that start, and mostly wait for each other.
+        started = beside.submit(quiet.for_each, Orders.start, [locate_scheduler(project)] if is_scheduled else [])
+        taken = take_backup(project, settings, False, orders)
+        started.result()
     password = f"no backup opens without the password in {file} on {orders.local}, so keep a copy of it outside of the cluster"
-    return [taken["messages"][0], *(f"! {note}" for note in taken["notes"]), *scheduled, password]
+    return [*taken["messages"], *(f"! {note}" for note in taken["notes"]), _describe_settings(project, settings), password]
+
+
+def _read_saveable(project: str, orders: Orders) -> Record:
+    record = read_record(project, orders.host)
+    if record.refusal:
+        raise UnsafePlan(f"{record.refusal}; back up each store by `osvc-ha backup SERVICE`")
+    return record
+
+
+def _describe_settings(project: str, settings: Settings) -> str:
+    names = " and ".join(hide_login(repository.url) for repository in settings.list_repositories(project))
+    when = f"by the schedule {settings.schedule}" if settings.schedule not in ("", "none") else "only by command"
+    kept = f"the last {settings.keep} backups stay, and one of each of as many days and weeks"
+    return f"{project} is backed up to {names}, {when}; {'only the last backup stays' if settings.keep == 1 else kept}"
 
 
 def back_up_first(project: str, orders: Orders, is_asked: bool) -> None:
@@ -67,9 +92,7 @@ def tell_of_password(project: str) -> str:
 
 def set_up_backups(project: str, settings: Settings, schedule: str, is_first: bool, orders: Orders) -> list[str]:
     """Store the settings and the schedule, and return sentences about them."""
-    record = read_record(project, orders.host)
-    if record.refusal:
-        raise UnsafePlan(f"{record.refusal}; back up each store by `osvc-ha backup SERVICE`")
+    record = _read_saveable(project, orders)
     if schedule and not SCHEDULE.match(schedule):
         raise ConfigError(f"--schedule {schedule}: write nightly, none, or a schedule such as 03:00-04:00")
     settings = choose_nodes(settings._replace(schedule=schedule or settings.schedule), record.home, orders.read())
@@ -81,12 +104,7 @@ def set_up_backups(project: str, settings: Settings, schedule: str, is_first: bo
     _refuse_unreached(opened[0], orders)
     store_settings(project, settings, orders)
     schedule_backups(project, settings, template_of("network", orders.host, orders.agent), orders.quietly())
-    when = f"by the schedule {settings.schedule}" if settings.schedule not in ("", "none") else "only by command"
-    kept = f"the last {settings.keep} backups stay, and one of each of as many days and weeks"
-    if settings.keep == 1:
-        kept = "only the last backup stays"
-    lines = [f"{project} is backed up to {' and '.join(one.restic.name for one in opened)}, {when}; {kept}"]
-    return [*lines, *(f"! {error}" for error in errors)]
+    return [_describe_settings(project, settings), *(f"! {error}" for error in errors)]
 
 
 def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
@@ -105,10 +123,8 @@ def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
 
 def take_backup(project: str, settings: Settings, is_first: bool, orders: Orders) -> dict[str, Any]:
     """Take a restore point, and return what a command shows of it."""
-    record = read_record(project, orders.host)
+    record = _read_saveable(project, orders)
     name = points.name_point(orders.host.now())
-    if record.refusal:
-        raise UnsafePlan(f"{record.refusal}; back up each store by `osvc-ha backup SERVICE`")
     if (chosen := choose_nodes(settings, record.home, orders.read())) != settings or is_first:
         store_settings(project, settings := chosen, orders)
     record = add_host_names_file(project, record, orders.read())
