@@ -16,6 +16,7 @@ from osvc_ha.project.apply import ending, removal
 from osvc_ha.project.apply.changing import Outcome, make_whole_orders, open_change
 from osvc_ha.project.backup.restic import hide_login, locate_on_node
 from osvc_ha.project.backup.settings import find_settings
+from osvc_ha.project.ledger import files
 from osvc_ha.project.records import find_record
 
 
@@ -71,7 +72,8 @@ def _describe_fate(yes: bool, exists: bool) -> str:
 
 def _select_removal(word: str, cluster: Cluster, host: Host) -> tuple[str, list[str]]:
     """Return the project or the service's path, and those of its services that still exist."""
-    if is_project(word, cluster):
+    # A project whose services were purged by `om` still has its revision.
+    if is_project(word, cluster) or (word in files.list_known(host) and files.read_vote(word, host).head.current):
         return word, list_members(word, cluster)
     if full_path(word) not in cluster.objects and re.fullmatch(r"[\w.-]+(/[\w.-]+){0,2}", word, re.ASCII):
         for name in (name for name in dict.fromkeys((word, full_path(word))) if removal.find_unfinished(name, host)):

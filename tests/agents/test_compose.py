@@ -87,7 +87,7 @@ def move_in(lab):
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
         print(printed := typed(lab, line))
-    assert "none of 7 services would stop" in printed
+    assert "none of 8 services would stop" in printed
 
 
 @pytest.fixture
@@ -156,7 +156,7 @@ def empty(agent, bench):
 
 
 def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
-    """The job runs at each start. Data in an anonymous volume is an obstacle."""
+    """The job runs once for each version. Data in an anonymous volume is an obstacle."""
 
     def wiki(line):
         return typed(empty, line, "/root/wiki")
@@ -166,7 +166,7 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
 
     empty.shell("n1", f"mkdir /root/wiki; echo '{WIKI}' >/root/wiki/compose.yml")
     wiki(f"{COMPOSE} up -d && docker exec wiki-wiki-1 touch /cache/file")
-    [path] = re.findall(r"(wiki/svc/\w+) .*: stays on n1", wiki("osvc-ha import compose --deploy"))
+    [path] = re.findall(r"(wiki/svc/\w+) .*: stays on n1", wiki("osvc-ha import compose --deploy --replicate no"))
     assert "wiki has data in /cache" in wiki("(! osvc-ha import data --yes 2>&1)")
     assert re.search(r"\b1 of \d services would stop", wiki("docker exec wiki-wiki-1 rm /cache/file; osvc-ha import data --yes"))
     assert (pinned := starts()) > 1
@@ -174,7 +174,7 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
     wiki("osvc-ha import data --yes")
     assert (replicated := starts()) > pinned
     empty.order("n1", "switch", 180, path=path, to=empty.others(*empty.placed(path))[0])
-    assert starts() == replicated + 1 and wiki("cat pages/page").count("started") == pinned
+    assert starts() == replicated and wiki("cat pages/page").count("started") == pinned
 
 
 def test_many_new_services_are_taken_back_deployed_spread_and_purged_together(empty):
@@ -184,7 +184,7 @@ def test_many_new_services_are_taken_back_deployed_spread_and_purged_together(em
         services = {f"web{n}": {"image": "shop:1", "init": True, "restart": "always", "volumes": ["/usr:/usr:ro"]} for n in range(count)}
         services["web0"]["entrypoint"] = [program, "600"]
         empty.shell("n1", f"mkdir -p /root/many; echo '{json.dumps({'services': services})}' >/root/many/compose.yml")
-        return typed(empty, "(osvc-ha import compose --deploy 2>&1; echo exit=$?)", "/root/many")
+        return typed(empty, "(osvc-ha import compose --deploy --no-backup 2>&1; echo exit=$?)", "/root/many")
 
     def count_containers():
         return [empty.shell(node, "docker ps --format {{.Names}}").count("many.") for node in empty.names]

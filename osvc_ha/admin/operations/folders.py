@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
+from osvc_ha.cluster.imported import FOLDERS
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.planner.errors import ConfigError
 
@@ -84,6 +85,11 @@ def with_copy(service: Sections, folder: Sections, source: str, target: str) -> 
     if clashing:
         raise ConfigError(f"the folder needs {', '.join(clashing)} in the service's [env]; rename the service's own")
     return merge_folder(renamed, folder)
+
+
+def is_unreplicated(service: Sections) -> bool:
+    """Has `unreplicate` turned the folder of an imported service into a plain one? No revision says so."""
+    return FOLDERS in service.get("env", {}) and not way_of(service)
 
 
 def without_folder(service: Sections, folder: Sections, node: str) -> Sections:

@@ -19,6 +19,7 @@ from osvc_ha.project.plan.revision import Revision
 from osvc_ha.project.plan.rolling_back import write_rollback
 from osvc_ha.project.plan.steps import Do, Step, list_work
 from osvc_ha.project.translate.earlier_imports import refuse_earlier_import
+from osvc_ha.project.translate.services import refuse_unreplicated
 
 from . import importing, output, reading, sources, trees
 from .changing import Outcome, preview_revision, read_current
@@ -119,6 +120,9 @@ def preview_rollback(reader: Reader, only: str, orders: Orders) -> tuple[Revisio
     """Return the revision of a rollback, and its steps. only: the one service to change, or ""."""
     project = reader.project
     current = read_current(reader, orders)
+    cluster = orders.read()
+    for path in list_imported(project, cluster):
+        refuse_unreplicated(cluster.objects[path])
     before = describe_before(project, current, orders) if current and not reader.head.last else reader.find_revision(reader.head.before)
     goal = write_rollback(project, current, before, only, reader.head.last + 1, orders.host.now())
     return goal, preview_revision(reader, goal, current, orders)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 
+from osvc_ha.admin.operations.folders import is_unreplicated
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
 from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.labels import ENABLE
@@ -88,7 +89,11 @@ class Worker:
         return goal
 
     def _choose_config(self, path: str) -> Sections:
-        return fit_config(self._goal.services[path], self._network, self._orders.read())
+        cluster = self._orders.read()
+        found = cluster.objects.get(path)
+        if found and is_unreplicated(found.config):
+            return found.config
+        return fit_config(self._goal.services[path], self._network, cluster)
 
     def _ask_nodes[T](self, steps: Steps, what: str, ask: Callable[[Peer], T]) -> list[T]:
         nodes = sorted({step.node for step in steps})

@@ -12,6 +12,7 @@ from enum import IntEnum, auto
 from typing import NamedTuple
 
 from osvc_ha.admin.operations.creation import ingress_of
+from osvc_ha.admin.operations.folders import is_unreplicated
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.labels import ENABLE
@@ -263,7 +264,8 @@ class _Planner:
             return
         if self._has_to_start(found) or (is_changed and self._was_absent(found)):
             yield Step(Do.START, f"{path}: it is started", path)
-        if any(found.env.get(key) != value for key, value in fit_values(service, self._network, self._cluster).items()):
+        values = {} if is_unreplicated(found.config) else fit_values(service, self._network, self._cluster)
+        if any(found.env.get(key) != value for key, value in values.items()):
             yield Step(Do.EXTEND, f"{path}: it includes the nodes that have joined", path)
         yield from self._plan_instances(found)
 

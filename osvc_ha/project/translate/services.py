@@ -9,7 +9,7 @@ from functools import cache
 from typing import NamedTuple
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
-from osvc_ha.admin.operations.folders import Folders, data_of, merge_folder, way_of
+from osvc_ha.admin.operations.folders import Folders, data_of, is_unreplicated, merge_folder, way_of
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
@@ -392,6 +392,14 @@ def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iter
             yield from ((container.name, mount.target) for mount in written if mount.target in replicated)
 
 
+def refuse_unreplicated(service: Object) -> None:
+    """Raise UnsafePlan if a service's data has left its replicated folder, which any revision would give it again."""
+    path = service.path
+    if is_unreplicated(service.config):
+        plain = f"{data_of(path)} on {', '.join(service.scope)}"
+        raise UnsafePlan(f"{path} has its current data in the plain folder {plain}; mount that in the Compose file, and purge {path}")
+
+
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
     """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
@@ -416,9 +424,7 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     containers = {make_allowed_name(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"
     for path, service in earlier.items():
-        if FOLDERS in service.env and not way_of(service.config):
-            plain = f"{data_of(path)} on {', '.join(service.scope)}"
-            raise UnsafePlan(f"{path} has its current data in the plain folder {plain}; mount that in the Compose file, and purge {path}")
+        refuse_unreplicated(service)
         for name in service.env.get(FOLDERS, "").split():
             if name in holders and (holders[name].path, holders[name].way) != (path, way_of(service.config)):
                 raise UnsafePlan(

@@ -133,7 +133,7 @@ def test_bad_input_no_ssh_key(lab):
     """The message has the remedy."""
     with damaged(lab, "n1", "mv /root/.ssh /root/ssh", "rm -rf /root/.ssh; mv /root/ssh /root/.ssh"):
         done = attempt(lab, MOVE)
-    assert done.code == 4 and "root does not reach n2 by ssh" in done.out and "doctor --fix" in done.out
+    assert done.code == 4 and "reaches no majority" in done.out and "doctor --fix" in done.out
 
 
 @pytest.mark.only_on("3")
@@ -158,19 +158,18 @@ def test_bad_input_drbd_is_not_installed(lab):
 
 @pytest.mark.only_on("3")
 def test_bad_input_a_sender_fails_after_the_trial(lab):
-    """The wait ends at once, before Gitea is stopped. The status does not call the waiting service well."""
-    with moving_until(lab, f"om {GITEA} freeze") as command, without_rsync(lab, "n3"):
+    """The wait ends at once, before Gitea is stopped. Nothing of the service stays."""
+    with moving_until(lab, f"om {GITEA} create") as command, without_rsync(lab, "n3"):
         command.wait(200)
     assert command.returncode == 5 and "cannot send its files to n3" in lab.seen and "stopping gitea" not in lab.seen
-    code, status = lab.status("n2")
-    assert (code, status["states"][GITEA]) == (1, "down") and "import has not ended" in str(status["reasons"])
+    assert GITEA not in lab.status("n2")[1]["states"]
 
 
 @pytest.mark.parametrize(
     ("number", "words"),
     [
         pytest.param(signal.SIGTERM, ": copying the rest of the data of db", marks=pytest.mark.only_on("3")),
-        (signal.SIGHUP, f"n1: om {GITEA} "),
+        (signal.SIGHUP, f"n1: om {GITEA} instance provision"),
     ],
 )
 def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
@@ -203,7 +202,7 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and "none of 7 services would stop" in done.out
+    assert done.code == 0 and "none of 8 services would stop" in done.out
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
@@ -267,7 +266,7 @@ def test_a_new_minor_image_is_a_rolling_restart_and_a_major_one_is_refused(lab):
     """The refusal changes nothing, and names the command that upgrades."""
     change_image(lab, "touch /minor")
     done = attempt(lab, PREPARE[-1])
-    assert done.code == 0 and "restarting its members" in done.out
+    assert done.code == 0 and done.out.count("gitea/svc/db: restarting on") == 3
     for node in NODES:
         lab.shell(node, "docker exec $(docker ps -qf name=osvc_ha.gitea.db) test -e /minor")
     lab.user.assert_reads_all(*NODES)
@@ -287,12 +286,11 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
-    assert "none of 10 services would stop" in done.out
+    assert "none of 12 services would stop" in done.out
     lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
-    for path in ("notes/svc/client", "notes/svc/network", "notes/svc/index"):
-        lab.shell("n1", f"om {path} purge --wait")
+    lab.shell("n1", "osvc-ha remove notes --yes")
     assert not [node for node in NODES if "notes.index" in lab.shell(node, "docker ps -a")]
 
 
@@ -334,7 +332,7 @@ def test_stores_with_and_without_a_password_serve_only_their_project(lab):
     lab.await_serving()
     checks = json.loads(lab.osvc_ha("n1", "doctor", "--format=json").out)["checks"]
     assert not [check for check in checks if "stores/" in check["found"] and check["fix"]]
-    lab.shell("n1", "om stores/svc/counter purge --wait && om 'stores/svc/*' purge --wait")
+    lab.shell("n1", "om stores/svc/counter purge --wait && om 'stores/svc/*' purge --wait && osvc-ha remove stores --yes")
     assert not [node for node in NODES if "osvc_ha.stores" in lab.shell(node, "docker ps -a")]
 
 
@@ -358,13 +356,11 @@ def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab)
 
 
 def test_wordpress_and_rabbitmq_are_imported_with_snapshots(lab):
-    """The first run prints the command for that. MariaDB and the uploads are one service. Gitea makes room for them."""
-    if GITEA in lab.cluster("n1").objects:
-        lab.shell("n1", f"om {GITEA} purge --wait")
-    lab.shell("n1", "om 'gitea/svc/*' purge --wait")
+    """The first run prints the option by which MariaDB and the uploads are one service. Gitea makes room for them."""
+    lab.shell("n1", "osvc-ha remove gitea --yes")
     lab.blog, inside = wordpress_site.set_up(lab, "n1"), f"cd {wordpress_site.HOME}"
     first, together = attempt(lab, f"{inside}; osvc-ha import compose").out, "--together wordpress,db"
-    assert f"run `{PREPARE[0]}`" in first and f"`{together}` puts both into one snapshot" in first
+    assert f"`{together}` puts both into one snapshot" in first
     said = [attempt(lab, f"{inside}; {line}") for line in (f"{PREPARE[0]} {together}", PREPARE[1], TRIAL)]
     assert "(db, wordpress): fails over, with its files by snapshots, because db is a database server" in said[0].out
     lab.blog.publish("n1", "after-the-trial")

@@ -172,6 +172,8 @@ def test_bad_input_an_image_that_never_serves(lab, version, words):
     done = attempt(lab, "osvc-ha update site --yes", "n2")
     assert done.code == 5 and words in done.out
     lab.wait("the old version", lambda: {read_page(lab, node, FILES) for node in NODES} == {"1"})
+    for name in ("front", "files"):
+        choose_version(lab, name, "1")
     lab.await_serving()
 
 

@@ -70,7 +70,8 @@ def find_node(lab, name, witness="n1"):
 
 def test_the_import_parts_the_project_and_its_containers_keep_their_peers(lab):
     """Services that wait for each other in a circle start, and each start has waited for what it depends on."""
-    (proposed,) = re.findall(r"run `(osvc-ha import compose .*)`", attempt(lab, "osvc-ha import compose").out)
+    accepted = re.findall(r"needs `(--accept \S+)`", attempt(lab, "osvc-ha import compose").out)
+    proposed = " ".join(("osvc-ha import compose", *accepted))
     said = [attempt(lab, line) for line in (proposed, DEPLOY, TRIAL, MOVE)]
     assert [done.code for done in said] == [0] * 4 and "containers: 8 moving, 0 replicated, 1 on every node, 1 staying" in said[0].out
     assert "preview): moves, but does not work without editor on n1" in said[0].out
@@ -129,7 +130,7 @@ def test_what_the_audit_has_predicted_happens(lab, lost):
     lab.await_serving(witness)
 
 
-def test_a_new_container_restarts_no_other_one_and_a_purge_leaves_no_network(lab):
+def test_a_new_container_restarts_no_other_one_and_a_removal_leaves_no_network(lab):
     """A container that runs learns the new name."""
     home = find_node(lab, "front")
     started = "docker inspect -f {{.State.StartedAt}} town.front"
@@ -138,7 +139,7 @@ def test_a_new_container_restarts_no_other_one_and_a_purge_leaves_no_network(lab
     assert attempt(lab, DEPLOY).code == 0
     lab.wait("the new name", lambda: lab.shell(home, "docker exec town.front wget -qO- http://later/ 2>&1; true") == "later\n")
     assert lab.shell(home, started) == before
-    lab.shell("n1", "om 'town/svc/*' purge --wait")
+    lab.shell("n1", "osvc-ha remove town --yes")
     left = "ls /sys/class/net /run/osvc_ha/networks; nft list tables; pgrep -r S dnsmasq; docker network ls"
     lab.wait(
         "the end of the network", lambda: not [node for node in NODES if re.search(r"osvcn|town\.net|^\d+$", lab.shell(node, left), re.M)]

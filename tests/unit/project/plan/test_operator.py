@@ -9,8 +9,9 @@ from functools import cache
 import pytest
 import yaml
 
+from osvc_ha.admin.operations.folders import without_folder
 from osvc_ha.cluster.images import Image
-from osvc_ha.cluster.imported import DATA, DIGEST, GENERATION
+from osvc_ha.cluster.imported import DATA, DIGEST, FOLDERS, GENERATION
 from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
@@ -293,6 +294,19 @@ def test_a_node_without_a_majority_gets_no_turn(operator):
     with pytest.raises(UnsafePlan, match="majority"), claim_project(operator.project, Orders(operator.world.machines["n1"])):
         pass
     assert operator.read_head() == head
+
+
+def test_a_service_with_a_plain_folder_gets_no_node_that_joins(monkeypatch):
+    """After `unreplicate` only one node has its files, though the revision describes a replicated folder."""
+    operator = Operator(3, monkeypatch)
+    operator.import_site()
+    world = operator.world
+    service = next(one for one in world.services.values() if FOLDERS in one.config["env"])
+    service.config = without_folder(service.config, list_templates()["folder-snapshots"], "n1")
+    world.cut_power("n3")
+    world.replace_node("n3", "n4")
+    world.settle(world.living)
+    assert world.list_scope(service) == ("n1",) and "n4" in world.services[f"{operator.project}/svc/network"].running
 
 
 def test_no_rollback_leads_behind_a_restore(operator):
