@@ -296,18 +296,16 @@ def test_bad_input_a_failover_during_a_backup(lab):
 
 
 def test_a_restore_in_place_needs_yes_and_keeps_what_it_replaces(lab):
-    """The first try loses a node while it copies, and leaves Gitea as it was. The second one works without that node."""
+    """It loses a node on its way, which catches up when it returns."""
     lab.user.commit("n1", "after-the-backup")
     assert "nothing was changed" in run(lab, IN_PLACE.removesuffix(" --yes"))
     lab.user.assert_reads_all("n3")
-    with running(lab, "n1", f"{IN_PLACE} --within 60") as restore:
+    lab.user.files.pop()
+    with running(lab, "n1", IN_PLACE) as restore:
         await_words(lab, restore, "(restore) is stored")
         lab.cut_power("n3")
-        assert restore.wait(900) != 0
-    lab.wait("Gitea", lambda: lab.user.is_served("n2"))
+        assert restore.wait(900) == 0
     lab.user.assert_reads_all("n2")
-    lab.user.files.pop()
-    assert "gitea serves" in run(lab, IN_PLACE, "n1")
     return_node(lab, "n3")
     # The client still has the MAC address from before the boot.
     lab.wait("Gitea", lambda: lab.user.is_served("n3"))
