@@ -325,7 +325,7 @@ def test_a_copy_under_another_name_is_removed_without_a_trace(lab):
     run(lab, "osvc-ha remove site --delete-data --yes")
     places = "find /etc/osvc_ha /var/lib/osvc_ha /var/backups /var/lib/docker/osvc-ha-logs -maxdepth 3 -not -path '*/removed/trial*'"
     # The number of the last revision stays, so that no node brings an earlier one back.
-    places += " -not -name head.json -not -name claim.json"
+    places += " -not -path '/var/lib/osvc_ha/projects/*'"
     names = f"om '**' ls; docker ps --format {{{{.Names}}}}; docker network ls; nft list ruleset; {places}; true"
 
     def list_traces():
@@ -333,6 +333,7 @@ def test_a_copy_under_another_name_is_removed_without_a_trace(lab):
         return lab.seen
 
     lab.wait("the agents forget them", lambda: not list_traces())
+    assert not [node for node in NODES if lab.shell(node, "cd /var/lib/osvc_ha/projects; find trial site -mindepth 2")]
     lab.await_serving()
 
 
