@@ -201,7 +201,9 @@ class Swap:
         for container in (container for container in reversed(containers) if self._inspect(container)):
             engine = self._open_engine(container)
             engine.stop_containers(container.name)
-            keep_log(self._inspect(container))
+            # Nothing would show or remove the log of a twin.
+            if container in self._containers:
+                keep_log(self._inspect(container))
             with suppress(EngineError):
                 engine.remove_container(container.name, force=True)
 
