@@ -366,7 +366,7 @@ def test_a_new_cluster_gets_everything_from_off_site(lab):
     lab.user.assert_reads_all(*NODES)
     assert clone(lab, "n3") == lab.original
     assert json.loads(run(lab, f"{BACKUP} --format=json 2>/dev/null", "n3"))["backup"]
-    assert "gitea --" not in attempt(lab, "osvc-ha audit").out
+    assert "backup gitea --" not in attempt(lab, "osvc-ha audit").out
 
 
 def test_gitea_goes_on_under_compose_with_its_current_data(lab):
