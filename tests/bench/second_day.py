@@ -112,11 +112,13 @@ def measure_updates(lab: BootLab, runs: int, found: Runs) -> None:
         found["twin"] += (len(list_failures(_watch(lab, line, FRONT, version))) for line, version in ((update, "2"), (rollback, "1")))
         choose_version(lab, "front", "sick")
         found["sick"].append(len(list_failures(_watch(lab, update, FRONT, "1", 5))))
+        choose_version(lab, "front", "1")
         choose_version(lab, "files", "2")
         found["update"].append(measure_gap(_watch(lab, update, FILES, "2")) - compose)
         found["rollback"].append(measure_gap(_watch(lab, rollback, FILES, "1")) - compose)
         choose_version(lab, "files", "sick")
         found["undone"].append(measure_gap(_watch(lab, update, FILES, "1", 5)))
+        choose_version(lab, "files", "1")
 
 
 def _time(work: Callable[[], object]) -> float:
