@@ -13,6 +13,7 @@ from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.project import containers
+from osvc_ha.project.apply import pausing
 from osvc_ha.project.apply.returning import Returning
 from osvc_ha.project.plan.record import Place
 from tests.support.nodes.private_engine import running_engine, why_no_engine
@@ -50,15 +51,15 @@ def orders(engine, tmp_path, monkeypatch):
 
 
 def test_a_container_of_another_node_is_seen_stopped_and_started(engine, orders):
-    """`leave` stops it before the copy, and starts it after a failure. A container that depends on it sees both."""
+    """`leave` stops it before the copy. A container that depends on it sees that, and its next start."""
     options = "--name=shop.web", "--network=none", "--stop-signal=SIGKILL", "--volume=/data"
     engine.must("run", "--detach", *options, IMAGE, "busybox", "sleep", "600")
     web = Object("shop/svc/web", ("n2",), {"n2": Instance("n2", "up")})
     cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True), "n2": Node("n2", True)}, {web.path: web})
     needed = Dependency(web.path, "shop.web", STARTED)
-    orders.reach("n2").ask(containers.stop_containers, ["shop.web"], 60)
+    orders.reach("n2").ask(pausing.stop_writers, [web.path], ["shop.web"], 60)
     assert await_container(needed, 0, lambda: cluster, Host()) == "shop.web of shop/svc/web does not run"
-    orders.reach("n2").ask(containers.start_containers, ["shop.web"], 60)
+    engine.must("start", "shop.web")
     assert await_container(needed, 0, lambda: cluster, Host()) == ""
     assert containers.find_container_on("n2", "docker", "shop.web", orders) == Docker(Host()).read_container("shop.web")
 
