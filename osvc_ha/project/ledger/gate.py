@@ -64,9 +64,18 @@ def admit_start(service: Object, host: Host) -> None:
     with files.lock_part(project, COMMAND, host, FETCH_SECONDS):
         if is_current():
             return
-        done = host.run([PROGRAM, COMMAND, project, "--here"], FETCH_SECONDS)
+        failure = _catch_up(project, host)
     refusal = find_refusal(service, host)
     if refusal is None:
         return
-    cause = f" ({done.words})" if done.code else ""
+    cause = f" ({failure})" if failure else ""
     raise UnsafePlan(f"{service.path} is not started here, because {refusal}{cause}; see `osvc-ha status {project}`")
+
+
+def _catch_up(project: str, host: Host) -> str:
+    """Return why that has failed; "" if it has not. What the node knows decides then."""
+    try:
+        done = host.run([PROGRAM, COMMAND, project, "--here"], FETCH_SECONDS)
+    except HaError as error:
+        return str(error)
+    return done.words if done.code else ""
