@@ -46,6 +46,7 @@ NEAR = {
     "systems/postgres/": "this node's server",
     "project/apply/adopting.py": "a container of this node",
     "project/apply/readiness.py": "a container of this node",
+    "project/apply/scratch_servers.py": "a container of this node",
     "systems/redis/client/process.py": "this node's servers",
     "systems/traefikd/client/__init__.py": "this node's engine",
 }
