@@ -8,6 +8,8 @@ from osvc_ha import PROGRAM
 # More objects than the imports of one system make.
 OBJECTS = 100_000
 HOSTS = "OSVC_HA_HOST"
+# These commands keep their connections to the other nodes.
+ASKING_OFTEN = ("import", "update", "rollback", "restore", "remove", "leave", "backup", "catch-up")
 
 
 def main() -> None:
@@ -80,4 +82,9 @@ def _run_here(words: list[str]) -> None:
         from osvc_ha.cli import sent
 
         return tree.run(words, lambda: sent.serve_sender(words))
+    if words and words[0] in ASKING_OFTEN:
+        from osvc_ha.machine.channels import POOL
+
+        with POOL.keeping():
+            return tree.run(words)
     return tree.run(words)

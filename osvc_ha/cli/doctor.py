@@ -16,6 +16,7 @@ from osvc_ha.admin.doctor.gather import gather
 from osvc_ha.admin.doctor.planned import plan_resources
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, Unreached, answerable
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.plugins.findings import Finding, Verdict
@@ -40,7 +41,10 @@ def fix(read: Callable[[], Facts], yes: bool, form: str, host: Host) -> int:
 
 
 def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[str], host: Host) -> list[Row]:
-    """Return the fixes of all nodes, as in `--format json`. only: the checks to fix; none for all."""
+    """Return the fixes of all nodes, as in `--format json`. only: the checks to fix, none of which restarts an agent.
+
+    Without those all are fixed, on one node after the other.
+    """
     facts = read()
     if facts.agent is None:
         raise ObserveError(f"{facts.silence}; start the agent first: om daemon start")
@@ -54,10 +58,14 @@ def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[s
     if yes:
         fixes = _made(fixes, read, choose, local, host)
     rows = [{"node": local, "check": fix.check, "changes": list(map(str, fix.changes)), "error": fix.error} for fix in fixes]
-    for node in (name for name in members if name != local and not here):
-        alive = node in facts.agent.nodes
-        rows += _of_peer(node, yes, only, host) if alive else [_unreached(node, "it is down; repeat this when it is back")]
-    return rows
+    alive = facts.agent.nodes
+
+    def fix_peer(node: str) -> list[Row]:
+        return _of_peer(node, yes, only, host) if node in alive else [_unreached(node, "it is down; repeat this when it is back")]
+
+    others = [name for name in members if name != local and not here]
+    answers = of_each(fix_peer, others, at_once=0 if only else 1)
+    return [*rows, *(row for several in answers.values() for row in several)]
 
 
 def _made(fixes: list[Fix], read: Callable[[], Facts], choose: Callable[[Findings], list[Fix]], node: str, host: Host) -> list[Fix]:

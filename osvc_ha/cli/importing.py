@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -182,10 +183,12 @@ def _import(keep_timers: bool, no_backup: bool, form: str, deployment: Deploymen
     host = deployment.orders.host
     is_first = deployment.current is None
     outcome = importing.deploy_project(deployment, writer, False if no_backup else None)
-    lines = list(outcome.lines)
-    # Somebody may have chosen other timers since the first import.
-    if is_first and not keep_timers:
-        lines += timers.shorten_timers(host)
+    with ThreadPoolExecutor(1) as beside:
+        # Somebody may have chosen other timers since the first import. Their change mostly waits.
+        shortened = beside.submit(timers.shorten_timers, host) if is_first and not keep_timers else None
+        if is_first and not no_backup:
+            outcome = importing.add_first_backup(writer.project, outcome, deployment.orders)
+    lines = [*outcome.lines, *(shortened.result() if shortened else ())]
     report = audit.audit_now(host, deployment.result.configs)
     show_outcome(
         writer.project,

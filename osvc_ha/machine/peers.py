@@ -15,6 +15,7 @@ import importlib
 import inspect
 import json
 import os
+import select
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ lazy import msgspec
 from osvc_ha import PROGRAM
 from osvc_ha.host import Host
 from osvc_ha.machine import output, ssh
+from osvc_ha.machine.channels import CHUNK, IDLE_SECONDS, POOL, Channel
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError, TimedOut
 
 COMMAND = "answer"
@@ -37,7 +39,8 @@ UPGRADE = "upgrade osvc_ha on all nodes (docs/upgrade.md)"
 NOT_FOUND = 127
 STANDARD_INPUT = 0
 STANDARD_OUTPUT = 1
-CHUNK = 1 << 20
+# A caller whose machine has died closes no connection.
+WAIT_SECONDS = 4 * IDLE_SECONDS
 _answerable: set[Callable[..., Any]] = set()
 
 
@@ -88,7 +91,9 @@ class Peer:
             if self.is_local and self.variables is None:
                 with _naming_os_errors():
                     return function(self.host, *arguments, **named)
-            answer = self._send_request(write_request(function, arguments, named))
+            stays = POOL.is_kept and self.variables is None
+            request = write_request(function, arguments, named, stays)
+            answer = self._send_through_pool(request) if stays else self._send_request(request)
             return cast(ResultT, convert_value(answer.value, get_type_hints(function)["return"]))
 
     def spell_command(self, argv: Sequence[str], *ssh_options: str) -> list[str]:
@@ -129,6 +134,41 @@ class Peer:
             raise self.explain_silence(done.code, done.err)
         return read_answer(line)
 
+    def _send_through_pool(self, request: str) -> Answer:
+        self.host.sleep(0)
+        channel = open_channel(self, POOL.take)
+        try:
+            channel.queue(request)
+            answer = _parse_answer(await_text(self, channel, self.host))
+        except BaseException:
+            channel.kill()
+            raise
+        if answer.stays:
+            POOL.give_back(channel)
+        else:
+            channel.kill()
+        return _raise_failure(answer)
+
+
+def open_channel(peer: Peer, start: Callable[[Sequence[str]], Channel]) -> Channel:
+    """Return a channel to `osvc-ha answer` on a node."""
+    argv = peer.spell_own_command([COMMAND])
+    try:
+        return start(argv)
+    except OSError as error:
+        raise Unreached(f"{argv[0]}: {error.strerror}; see `osvc-ha doctor`") from error
+
+
+def await_text(peer: Peer, channel: Channel, host: Host) -> str:
+    """Return the text of a node's next answer. Unreached without one."""
+    try:
+        text = channel.await_line(MARK, peer.seconds, host)
+    except TimeoutError as error:
+        raise Overdue(peer.seconds) from error
+    if text is None:
+        raise peer.explain_silence(*channel.await_end())
+    return text
+
 
 @answerable
 def greet(host: Host) -> None:
@@ -147,9 +187,12 @@ def naming_node(node: str) -> Iterator[None]:
 
 @dataclass(frozen=True)
 class _Request:
+    """stays: more requests may follow."""
+
     module: str
     function: str
     arguments: dict[str, Any]
+    stays: bool = False
 
 
 @dataclass(frozen=True)
@@ -165,41 +208,62 @@ class Answer:
     """Holds one line that a node sends back. is_note: the function goes on, and the value is not its result (dialogues.py).
 
     secrets: those that the function has read. The caller hides them in its output, as it would after a call of its own.
+    stays: the process waits for another request.
     """
 
     secrets: list[str]
     value: Any = None
     failure: _Failure | None = None
     is_note: bool = False
+    stays: bool = False
 
 
-def write_request(function: Callable[..., Any], arguments: Sequence[object], named: Mapping[str, object]) -> str:
+def write_request(function: Callable[..., Any], arguments: Sequence[object], named: Mapping[str, object], stays: bool = False) -> str:
     """Return the line that asks for a call."""
     names = list(inspect.signature(function).parameters)[1:]
-    return _encode(_Request(function.__module__, function.__name__, {**dict(zip(names, arguments)), **named})) + "\n"
+    return _encode(_Request(function.__module__, function.__name__, {**dict(zip(names, arguments)), **named}, stays)) + "\n"
 
 
 def read_answer(text: str) -> Answer:
     """Return the answer that follows MARK in a line. Raises the error in it."""
+    return _raise_failure(_parse_answer(text))
+
+
+def _parse_answer(text: str) -> Answer:
     try:
         answer: Answer = convert_value(json.loads(text), Answer)
     except ValueError as error:
         raise Unreached(f"its answer is garbled ({error}); check that root's login there starts no program that prints") from error
     output.note(*answer.secrets)
+    return answer
+
+
+def _raise_failure(answer: Answer) -> Answer:
     if answer.failure:
         raise _find_class(answer.failure.classes)(answer.failure.message)
     return answer
 
 
 def answer_request() -> None:
-    """Be `osvc-ha answer`: read a request, call its function, and send the answer."""
+    """Be `osvc-ha answer`: read a request, call its function, and send the answer. Go on for as long as the caller wants that."""
+    stays = _answer_line(read_line())
+    while stays and select.select([STANDARD_INPUT], [], [], WAIT_SECONDS)[0] and (line := read_line()):
+        stays = _answer_line(line)
+
+
+def _answer_line(line: str | None) -> bool:
+    """Return whether more requests may follow."""
+    stays = False
     try:
-        result = _call_function(read_line())
+        request = _parse_request(line)
+        stays = request.stays
+        result = _call_function(request)
     except HaError as error:
         classes = [_name_class(kind) for kind in type(error).__mro__]
-        send_answer(Answer(output.list_secrets(), failure=_Failure(classes, str(error))))
+        send_answer(Answer(output.list_secrets(), failure=_Failure(classes, str(error)), stays=stays))
     else:
-        send_answer(Answer(output.list_secrets(), result))
+        send_answer(Answer(output.list_secrets(), result, stays=stays))
+    return stays
 
 
 def read_line() -> str | None:
@@ -218,11 +282,15 @@ def send_answer(answer: Answer) -> None:
         sink.write(f"\n{MARK}{_encode(answer)}\n")
 
 
-def _call_function(line: str | None) -> Any:
+def _parse_request(line: str | None) -> _Request:
     try:
         request: _Request = convert_value(json.loads(line or ""), _Request)
     except ValueError as error:
         raise Unreached("the request has not arrived whole; check that nothing on the way reads the standard input") from error
+    return request
+
+
+def _call_function(request: _Request) -> Any:
     with _naming_missing_modules():
         function = _find_function(request)
     try:

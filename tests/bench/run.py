@@ -57,6 +57,7 @@ import paused_master
 import planned_handover
 import postgres_drbd
 import postgres_kills
+import project_commands
 import reloads
 import restores
 import second_day
@@ -136,6 +137,7 @@ MODULES = (
     observing,
     restores,
     second_day,
+    project_commands,
 )
 BENCHES: Mapping[str, ModuleType] = {module.__name__: module for module in MODULES}
 

@@ -36,7 +36,10 @@ ENGINE_SECONDS = 20.0
 
 
 class Order(NamedTuple):
-    """Describes a service to make. values: for its [env]. is_for_import: it is not started, and a node may be down."""
+    """Describes a service to make. values: for its [env]. is_for_import: a store is not started, and a node may be down.
+
+    An import waits for the starts itself, when it has made all services.
+    """
 
     kind: str
     path: str
@@ -67,14 +70,13 @@ def create_service(order: Order, yes: bool, via: str, orders: Orders) -> list[st
     taken_ports = _examine_all(planned, order._replace(values=values), via, orders)
     wanted = list(assign_ports(wanted, cluster, templates, taken_ports))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
-    is_stopped = order.is_for_import and kind in STORES
-    if is_stopped:
+    if order.is_for_import and kind in STORES:
         commands[path] = [command for command in commands[path] if command != list_provision_words(path)]
     for creation in wanted if yes else ():
         _supply_image(creation, cluster, orders)
         for command in commands[creation.path]:
             orders.give(command)
-        if not is_stopped or creation.path != path:
+        if not order.is_for_import:
             orders.await_up(creation.path)
     return [spell_words(command) for several in commands.values() for command in several]
 

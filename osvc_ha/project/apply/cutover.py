@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 
@@ -102,14 +103,19 @@ class Cutover:
         run_together(partial(orders.for_each, self._hold, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
         orders.for_each(self._provision_ahead, new, "making their files")
         # Last, so that little changes between this copy and the stop.
-        for filling in self._fillings:
-            filling.copy_ahead()
-        for adoption in self._adoptions:
-            adoption.obey(orders)
-            adoption.clear()
-            adoption.copy_ahead()
+        run_together(self._copy_folders_ahead, self._copy_stores_ahead)
         self._copy_stores([one for one in self._adoptions if one.server in self._deployment.servers.values()])
         orders.for_each(self._thin_out, [one.path for one in self._adoptions if one.is_beside], "preparing the stores' stop")
+
+    def _copy_folders_ahead(self) -> None:
+        for filling in self._fillings:
+            filling.copy_ahead()
+
+    def _copy_stores_ahead(self) -> None:
+        for adoption in self._adoptions:
+            adoption.obey(self._orders)
+            adoption.clear()
+            adoption.copy_ahead()
 
     def _thin_out(self, orders: Orders, path: str) -> None:
         """Do as much of a store's stop as no client notices."""
@@ -135,7 +141,8 @@ class Cutover:
             stopped.result()
             self._start_proxy(held)
 
-        with ThreadPoolExecutor(1) as beside, ThreadPoolExecutor() as members:
+        with ThreadPoolExecutor(1) as beside, ExitStack() as awaited:
+            members = awaited.enter_context(ThreadPoolExecutor())
             stopped = beside.submit(self._stop_containers, self._deployment.running_proxy())
             started = beside.submit(start_proxy)
             self._move_data(members)
@@ -143,6 +150,10 @@ class Cutover:
             self._retire_old_containers()
             self._start_services()
             started.result()
+            if self._paused:
+                # Their clients wait, and the stores take writes. The planner sees to a member whose start fails.
+                awaited.pop_all()
+                return
             for start in self._starts:
                 start.result()
 

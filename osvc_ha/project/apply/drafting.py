@@ -148,6 +148,9 @@ class Draft:
         if found is None:
             return Store(store.kind, {"image": store.container.image})
         kept = {key: found.env[key] for key in (DATA, OWNER, PARTS, GENERATION) if key in found.env}
+        if self._current and path in self._current.stores and not surveyed:
+            # Without what the adoption has found, an update that changes nothing would make another revision.
+            kept.update({key: found.env.get(key, "") for key in self._current.stores[path].values})
         values = {**kept, **adopting.choose_changes(path, store, self._deployment), **surveyed}
         settings = found.env.get("settings")
         pin = Pin(store.container.image, values["image"], values["image"])

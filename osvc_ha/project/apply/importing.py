@@ -9,7 +9,7 @@ from dataclasses import replace
 from osvc_ha.admin.install.settings import LEAST_VOTES, spell_quorum
 from osvc_ha.admin.operations import folders
 from osvc_ha.admin.operations.creating import Order, create_service
-from osvc_ha.admin.operations.creation import ingress_of
+from osvc_ha.admin.operations.creation import KINDS, ingress_of
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import COPIES
 from osvc_ha.cluster.imported import DIGEST
@@ -65,7 +65,7 @@ def describe_deployment(source: Source, current: Revision | None, orders: Orders
 
 
 def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) -> Outcome:
-    """Import or update a project. backup: None takes one where that is the safe choice."""
+    """Import or update a project. backup: None takes one first if an image changes."""
     orders = deployment.orders
     project = writer.project
     current = deployment.current
@@ -80,13 +80,16 @@ def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) 
     lines = [f"{project} runs revision {outcome.revision}", *outcome.lines]
     if current and writer.head.before and writer.find_revision(writer.head.before) == current:
         lines.append(f"`osvc-ha rollback {project} --yes` takes this back; {MIGRATIONS}")
-    if current or backup is False:
-        return outcome._replace(lines=lines)
+    return outcome._replace(lines=lines)
+
+
+def add_first_backup(project: str, outcome: Outcome, orders: Orders) -> Outcome:
+    """Begin the backups of a project that has just been imported."""
     try:
-        return outcome._replace(lines=[*lines, *taking.begin_backups(project, orders)])
+        return outcome._replace(lines=[*outcome.lines, *taking.begin_backups(project, orders)])
     except HaError as error:
         failure = f"{project} runs, and has no backup yet: {error}; run `osvc-ha backup {project}`"
-        return outcome._replace(lines=lines, failures=[*outcome.failures, failure])
+        return outcome._replace(failures=[*outcome.failures, failure])
 
 
 def describe_no_change(project: str, current: Revision) -> str:
@@ -145,13 +148,18 @@ def create_stores(deployment: Deployment) -> None:
     result = deployment.result
     deployment.pull_images()
     has_ports = any(ENABLE in service.config["env"] for service in result.services)
+    needed = set[str]()
     if has_ports and not result.stores and not ingress_of(orders.read()):
         create_service(Order("ingress", f"{result.choices.namespace}/svc/ingress", {}, True), True, "", orders)
-    for path, store in deployment.stores.items():
+        needed.add(ingress_of(orders.read()))
+    # The start of etcd takes longest, so the stores that need it come first.
+    for path, store in sorted(deployment.stores.items(), key=lambda pair: "etcd" not in KINDS[pair[1].kind].needs):
         if path not in deployment.replaced:
             values = {} if path in orders.read().objects else adopting.choose_values(path, store, deployment)
             create_service(Order(store.kind, path, values, True), True, "", orders)
             adopting.change_values(path, adopting.choose_changes(path, store, deployment), orders)
+            needed.update((ingress_of(orders.read()), orders.read().object(path).env.get("etcd", "")))
+    orders.for_each(Orders.await_up, sorted(needed & orders.read().objects.keys()))
 
 
 def _start_servers(deployment: Deployment, restored: Mapping[str, Mapping[str, str]]) -> None:

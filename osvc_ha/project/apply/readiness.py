@@ -33,12 +33,14 @@ class Expectation(NamedTuple):
     """Describes when a container serves. listens: the old version took connections. probe: (port, page) for a question by HTTP.
 
     may_end: the exit code 0 is no failure. patience: the seconds for a container without a health check.
+    is_tried: its version has kept running in another container.
     """
 
     listens: bool
     may_end: bool
     patience: float
     probe: tuple[int, str] = (0, "")
+    is_tried: bool = False
 
 
 def _list_sockets(pid: int, host: Host) -> Iterator[tuple[str, str, str]]:
@@ -103,7 +105,8 @@ def _find_lack(container: ContainerDetails | None, expected: Expectation, age: f
         return "takes no connection", age >= expected.patience
     if expected.probe[1] and (miss := _probe(container, *expected.probe)):
         return f"fails its check: {miss}", age >= expected.patience
-    return "has just started" if age < STEADY_SECONDS else "", False
+    is_steady = age >= STEADY_SECONDS or (expected.is_tried and expected.listens)
+    return "" if is_steady else "has just started", False
 
 
 def _probe(container: ContainerDetails, port: int, page: str) -> str:

@@ -33,6 +33,7 @@ from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.terminal.service import evaluate_snapshot
 from osvc_ha.project.containers import Container, list_containers
 from osvc_ha.project.plan.pinning import read_label
+from osvc_ha.project.plan.swaps import is_proxy
 
 from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports
 
@@ -102,9 +103,12 @@ class Swap:
         if not self._host.wait(is_known, self._orders.seconds, 0.2):
             raise ApplyError(f"the agent has not loaded the new config of {network}; repeat this command")
 
-    def replace_in_place(self) -> None:
-        """Stop the old containers, and have the agent start the new ones. ApplyError unless they become healthy."""
-        expected = {container: self._expect(container) for container in self._containers}
+    def replace_in_place(self, is_tried: bool = False) -> None:
+        """Stop the old containers, and have the agent start the new ones. ApplyError unless they become healthy.
+
+        is_tried: a twin of this version runs well.
+        """
+        expected = {container: self._expect(container)._replace(is_tried=is_tried) for container in self._containers}
         self._remove(self._containers)
         rids = ",".join((*(container.rid for container in self._containers), *self._own))
         self._orders.act(self._service.path, "start_instance", "", "--rid", rids)
@@ -158,14 +162,14 @@ class Swap:
             # Traefik sends to a container without a health check at once.
             self._divert([_spell_diversion(spare, _read_address(old).ip)])
             with self._running_twin(container, twin, options, published):
-                self._host.sleep(NOTICE_SECONDS)
+                self._await_traefik(old)
                 at_node = "ip daddr != 127.0.0.0/8 fib daddr type local"
                 ports = (f"{at_node} tcp dport {outer} dnat to {spare}:{inner}" for outer, inner in published)
                 self._divert([_spell_diversion(_read_address(old).ip, spare), *ports])
                 self._drain(container)
-                self.replace_in_place()
+                self.replace_in_place(is_tried=True)
                 self._divert([_spell_diversion(spare, _read_address(self._inspect(container)).ip)])
-                self._host.sleep(NOTICE_SECONDS)
+                self._await_traefik(old)
                 self._drain(twin)
         return None
 
@@ -246,6 +250,12 @@ class Swap:
             yield
         finally:
             self._remove([twin])
+            self._await_traefik(self._old[container.name])
+
+    def _await_traefik(self, old: ContainerDetails | None) -> None:
+        """Wait until each Traefik that may serve a container has noticed a change."""
+        has_labels = old is None or any(label.startswith("traefik.") for label in old.labels)
+        if has_labels or any(is_proxy(service.config) for service in self._cluster.objects.values()):
             self._host.sleep(NOTICE_SECONDS)
 
     def _join_network(self, container: Container, hosts: str) -> None:
