@@ -77,7 +77,7 @@ class Cutover:
         self._gone = sorted(deployment.earlier.keys() - goal.services.keys())
         self._ran = {path for path, service in self._earlier.items() if service.placed()}
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
-        # The services that are frozen, and have no container yet.
+        # The services that are frozen, and run no container yet.
         self._held: set[str] = set()
         self._launched: dict[str, str] = {}
         self._starts: list[Future[object]] = []
@@ -168,7 +168,10 @@ class Cutover:
         """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
         service = self._services[path]
         found = orders.read().objects.get(path)
-        if not found or has_containers(found.config) or not service.folder or way_of(found.config) != service.group.way:
+        if found is None and service.group.moves and not service.folder:
+            # A new service is frozen, so it can have its containers before the old ones stop.
+            orders.stop_and_configure(path, _close_listeners(self._changed.pop(path)))
+        elif not found or has_containers(found.config) or not service.folder or way_of(found.config) != service.group.way:
             orders.stop_and_configure(path, self._write_waiting_config(path))
         if service.folder and found is None and service.group.way in SENT:
             start_frozen(path, [orders.local], orders)
@@ -301,8 +304,7 @@ class Cutover:
     def _install(self, orders: Orders, path: str) -> None:
         config = self._changed[path]
         if path in self._held:
-            env = {key: "false" if key == ENABLE else value for key, value in config["env"].items() if key != DIGEST}
-            orders.extend(path, {**config, "env": env})
+            orders.extend(path, _close_listeners(config))
         else:
             orders.stop_and_configure(path, config)
 
@@ -338,6 +340,11 @@ class Cutover:
                 done = container.may_end and new is not None and new.has_succeeded
                 if wanted in ("healthy", "running") and found not in ("healthy", wanted) and not done:
                     yield f"{name} is {found}"
+
+
+def _close_listeners(config: Sections) -> Sections:
+    """Return the config that a new service has until the revision counts."""
+    return {**config, "env": {key: "false" if key == ENABLE else value for key, value in config["env"].items() if key != DIGEST}}
 
 
 def _choose_node(cluster: Cluster, path: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import groupby
 
 from osvc_ha.admin.operations.folders import is_unreplicated
@@ -13,9 +14,9 @@ from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.cluster.projects import list_members
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.stores import KINDS
-from osvc_ha.cluster.types import Sections
+from osvc_ha.cluster.types import Object, Sections
 from osvc_ha.machine.node_files import LONGEST
-from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.machine.peers import Peer
 from osvc_ha.plugins import rolling
 from osvc_ha.plugins.adoption import load_adoption
@@ -267,10 +268,26 @@ class Worker:
         self._ask_nodes(steps, "preparing the standbys and the further members", ask)
 
     def _thaw(self, steps: Steps) -> None:
-        def ask(peer: Peer) -> None:
-            peer.ask(instances.thaw_instances, [step.path for step in steps if step.node == peer.node], self._orders.seconds)
+        """An order for a whole service costs a sixth of the commands for its instances, each of which checks all resources."""
+        orders = self._orders
+        cluster = orders.read()
+        frozen = {(step.path, step.node) for step in steps}
 
-        self._ask_nodes(steps, "leaving the services to the agents", ask)
+        def is_whole(service: Object) -> bool:
+            is_idle = all(one.state == "idle" for one in service.instances.values())
+            return is_idle and not service.is_ordered and all((service.path, node) in frozen for node in service.scope)
+
+        whole = sorted({step.path for step in steps if is_whole(cluster.object(step.path))})
+        single = [step for step in steps if step.path not in whole]
+
+        def ask(peer: Peer) -> None:
+            peer.ask(instances.thaw_instances, [step.path for step in single if step.node == peer.node], orders.seconds)
+
+        def thaw_single() -> None:
+            of_each(lambda node: ask(orders.reach(node, LONGEST)), {step.node for step in single})
+
+        orders.say("leaving the services to the agents")
+        run_together(thaw_single, partial(orders.quietly().for_each, Orders.thaw, whole, at_once=WAITING_AT_ONCE))
 
     def _purge(self, steps: Steps) -> None:
         self.aside.append(removal.remove_services(self._project, [step.path for step in steps], self._orders, is_whole=False))
