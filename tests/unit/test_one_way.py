@@ -201,7 +201,7 @@ def test_only_streams_take_a_line_of_ssh_in_place_of_a_request() -> None:
         names = ("ssh_to", "spell_command", "spell_own_command", "spell_via", "spell_remote_shell", "spell_sftp_command")
         return isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] in names
 
-    mechanism = {"machine/ssh.py", "machine/peers.py", "machine/dialogues.py"}
+    mechanism = {"machine/ssh.py", "machine/peers.py"}
     data = {"admin/operations/file_copies.py", "project/backup/restic.py", "systems/folder/client/snapshots/stream.py"}
     terminals = {"cli/executing.py", "cli/run.py", "cli/projects.py", "cli/remote.py", "plugins/terminal/targets.py"}
     any_release = {"systems/folder/client/link.py", "admin/operations/dependencies.py", "machine/engine/client.py", "admin/doctor/node.py"}

@@ -20,6 +20,7 @@ BEGINNING = """
 import os
 from dataclasses import replace
 from osvc_ha.asked import *
+from osvc_ha.machine.channels import POOL
 from osvc_ha.machine.dialogues import Dialogue
 from osvc_ha.machine.peers import Peer
 n1, n2, n3, n4 = (Peer(name, name == "n1", Host()) for name in ("n1", "n2", "n3", "n4"))
@@ -139,6 +140,53 @@ def test_via_and_own_variables_choose_the_way(run):
             print(*replace(node, variables={{"LC_ALL": "C.UTF-8"}}).ask(list_variables))
     """)
     assert said[0] == "n2" and "the request has not arrived whole" in said[1] and said[2:] == ["LC_ALL"] * 2
+
+
+def test_a_command_keeps_its_connection_and_leaves_no_process(run, machines):
+    """An error does not end it. After a bug or a time-out the next question gets a new one, and never the late answer."""
+    *said, last = run("""
+        with POOL.keeping():
+            first = n2.ask(name_process)
+            catch(n2.ask, fail, "UnsafePlan")
+            large = Parcel("é" * 2_000_000, Path("/"), {})
+            print(n2.ask(echo, large) == [large], n2.ask(name_process) == first)
+            catch(replace(n2, seconds=0.5).ask, linger, 1)
+            second = n2.ask(name_process)
+            catch(n2.ask, fail, "a bug")
+            catch(n3.ask, name_node)
+            third = n2.ask(name_process)
+            print(len({first, second, third}))
+        print(third)
+    """)
+    assert [line.split()[:2] for line in said] == [
+        ["UnsafePlan", "n2:"],
+        ["True", "True"],
+        ["Overdue", "n2:"],
+        ["Unreached", "n2:"],
+        ["OtherRelease", "n3:"],
+        ["3"],
+    ]
+    wait_until("the end of the answering process", lambda: machines.run("n2", ["test", "-e", f"/proc/{last}"]).code != 0, 20)
+
+
+def test_a_stalled_node_and_a_signal_end_the_wait_on_a_kept_connection(run, machines):
+    """The request is larger than all buffers on its way."""
+    said = run("""
+        import threading
+        from osvc_ha.machine.interruption import InterruptibleHost
+        with POOL.keeping():
+            pid = n2.ask(name_process)
+            Host().run(n2.spell_command(["kill", "-STOP", str(pid)]))
+            catch(replace(n2, seconds=2).ask, echo, Parcel("x" * 20_000_000, Path("/"), {}))
+            Host().run(n2.spell_command(["kill", "-KILL", str(pid)]))
+            host = InterruptibleHost()
+            threading.Timer(1, host.interrupt).start()
+            try:
+                replace(n2, host=host).ask(linger, 20)
+            except KeyboardInterrupt:
+                print("interrupted")
+    """)
+    assert said == ["Overdue n2: no answer within 2 s; see `osvc-ha status`", "interrupted"]
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])

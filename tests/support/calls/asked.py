@@ -39,6 +39,11 @@ def name_node(host: Host) -> str:
 
 
 @answerable
+def name_process(host: Host) -> int:
+    return os.getpid()
+
+
+@answerable
 def list_variables(host: Host) -> list[str]:
     return sorted(os.environ)
 

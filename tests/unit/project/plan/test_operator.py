@@ -13,6 +13,7 @@ from osvc_ha.admin.operations.folders import without_folder
 from osvc_ha.cluster.images import Image
 from osvc_ha.cluster.imported import DATA, DIGEST, FOLDERS, GENERATION
 from osvc_ha.cluster.labels import ENABLE
+from osvc_ha.cluster.spreading import Spreader
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
 from osvc_ha.project.apply import changing
@@ -298,6 +299,8 @@ def test_a_node_without_a_majority_gets_no_turn(operator):
 
 def test_a_service_with_a_plain_folder_gets_no_node_that_joins(monkeypatch):
     """After `unreplicate` only one node has its files, though the revision describes a replicated folder."""
+    # As on agent 2.1, where an order of the nodes does not include later ones.
+    monkeypatch.setattr(Spreader, "choose_nodes", lambda *_, **__: "n1 n3 n2")
     operator = Operator(3, monkeypatch)
     operator.import_site()
     world = operator.world
