@@ -65,6 +65,8 @@ class Host:
         ApplyError when it is missing or outlives its deadline; it is killed then, together with what it
         started. It has no terminal: a program that would ask for a password fails at once.
         """
+        if files.is_spooled:
+            return self._run_spooled(argv, seconds, text, env)
         with self._command(argv, env, files) as child:
             try:
                 out, err = child.communicate(text, timeout=seconds)
@@ -75,7 +77,15 @@ class Host:
                     f"{argv[0]}: ended with exit code {child.returncode}, but a program it started kept its output open "
                     f"for {seconds:g} s; redirect the output of what is to stay"
                 ) from error
-        return Completed(child.returncode, out or "", err)
+        return Completed(child.returncode, out or "", err or "")
+
+    def _run_spooled(self, argv: Sequence[str], seconds: float, text: str, env: Mapping[str, str] | None) -> Completed:
+        # Not on a disk, which may be full.
+        with tempfile.TemporaryFile(dir="/dev/shm") as out, tempfile.TemporaryFile(dir="/dev/shm") as errors:
+            code = Host.run(self, argv, seconds, text, env, Redirection(sink=out, errors=errors)).code
+            out.seek(0)
+            errors.seek(0)
+            return Completed(code, out.read().decode(errors="replace"), errors.read().decode(errors="replace"))
 
     def _command(
         self, argv: Sequence[str], env: Mapping[str, str] | None, files: Redirection

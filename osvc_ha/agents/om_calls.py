@@ -7,17 +7,27 @@ from collections.abc import Sequence
 
 from osvc_ha.cluster.agent_words import spell_words
 from osvc_ha.host import Completed, Host
+from osvc_ha.machine.child import Redirection
 from osvc_ha.planner.errors import ApplyError
 
+OM = "om"
 DAEMON_START_SECONDS = 660.0
 # Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
 REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
 GOALS = {"provision": "provisioned", "start": "started", "stop": "stopped"}
 
 
-def attempt_om(words: Sequence[str], host: Host, seconds: float, text: str = "", program: str = "om") -> Completed:
+def attempt_om(words: Sequence[str], host: Host, seconds: float, text: str = "", program: str = OM) -> Completed:
     """Run ``om`` with these words, and return how it has ended. text: its input."""
     return host.run([program, *words], seconds, text)
+
+
+def attempt_action(words: Sequence[str], host: Host, seconds: float) -> Completed:
+    """Run an action on an instance to its end, even if this process is killed.
+
+    A broken pipe would end ``om`` half way, and the agent would call the instance starting for good.
+    """
+    return host.run([OM, *words], seconds, "", None, Redirection(is_spooled=True))
 
 
 def run_om(words: Sequence[str], host: Host, seconds: float) -> str:

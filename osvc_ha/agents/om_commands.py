@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from osvc_ha.agents.config_files import superseding
-from osvc_ha.agents.om_calls import attempt_om, is_queued, is_taken, reason_of, run_om
+from osvc_ha.agents.om_calls import attempt_action, attempt_om, is_queued, is_taken, reason_of, run_om
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.agent_words import CERTIFICATE, WORDS, list_words, spell_words
 from osvc_ha.host import Host
@@ -19,7 +19,10 @@ BUSY_SECONDS = 60.0
 
 def act_on_instance(path: str, what: str, agent: str, host: Host, seconds: float = ORDER_SECONDS) -> None:
     """Stop, start, freeze or thaw this node's instance of a service. what: a key of WORDS."""
-    run_om((short(path), *WORDS[agent][what]), host, seconds)
+    words = (short(path), *WORDS[agent][what])
+    done = attempt_action(words, host, seconds)
+    if done.code:
+        raise ApplyError(f"{spell_words(words)}: {reason_of(done)}")
 
 
 def set_keywords(path: str, values: Sequence[str], agent: str, host: Host, seconds: float = ORDER_SECONDS) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from osvc_ha.agents.om_calls import attempt_om, reason_of
+from osvc_ha.agents.om_calls import attempt_action, reason_of
 from osvc_ha.cluster.agent_words import WORDS, spell_words
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.peers import Peer, answerable
@@ -35,4 +35,4 @@ def freeze_instance_on(peer: Peer, path: str, agent: str) -> None:
 @answerable
 def attempt_om_here(host: Host, words: list[str], seconds: float) -> Completed:
     """Run ``om`` for the node that asks."""
-    return attempt_om(words, host, seconds)
+    return attempt_action(words, host, seconds)

@@ -68,6 +68,8 @@ def command(
         if not yes:
             lines = [step.line for step in steps] or [f"no container of {service} has changed"]
             lines += ["--pull is not done yet, and may change more"] if pull else []
+            if is_same and not pull:
+                return shape.show(form, {"messages": lines, "done": False}, lines)
             is_backed_up = importing.has_new_image(goal, current) if backup is None else backup
             return _show_preview(lines, project, is_backed_up, form)
         if is_same and renewing.is_at_rest(reader, orders):

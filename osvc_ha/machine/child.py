@@ -25,10 +25,15 @@ _SERVERS: dict[int, subprocess.Popen[bytes]] = {}
 
 
 class Redirection(NamedTuple):
-    """Holds the open files that a program gets in place of pipes. source: its standard input. sink: its standard output."""
+    """Holds the open files that a program gets in place of pipes. source: its standard input. sink: its standard output.
+
+    errors: its standard error. is_spooled: ``Host.run`` collects both outputs in memory, where our death breaks no pipe.
+    """
 
     source: BinaryIO | None = None
     sink: BinaryIO | None = None
+    errors: BinaryIO | None = None
+    is_spooled: bool = False
 
 
 PIPES = Redirection()
@@ -68,7 +73,7 @@ def _started(argv: Sequence[str], env: Mapping[str, str] | None, files: Redirect
             list(argv),
             stdin=files.source or pipe,
             stdout=files.sink or pipe,
-            stderr=pipe,
+            stderr=files.errors or pipe,
             encoding="utf-8",
             errors="replace",
             env=env,

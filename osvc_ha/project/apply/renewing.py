@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from osvc_ha.agents.orders import Orders
@@ -67,6 +67,8 @@ def open_source(
             own = output.read_choices(Path(record.folder), host)
             os.chdir(record.directory)
             source = sources.read_in_place(own if own.files else sources.read_stored_choices(record), Path(record.folder), host)
+            for name in _list_unread_files(source):
+                orders.say(f"! Compose would also read {name}, and {project} does not; `osvc-ha import compose FILE...` names its files")
         else:
             orders.say(
                 f"{orders.local} has no {record.directory}, so the files are those of revision {current.number}; --from takes others"
@@ -83,6 +85,16 @@ def open_source(
             files = [Path(source.locate(str(file))) for file in sources.list_files(choices, source.folder)]
             reading.run_compose(files, choices.profile, ("pull", "--ignore-buildable"), LONGEST, host)
         yield source._replace(choices=choices)
+
+
+def _list_unread_files(source: Source) -> list[str]:
+    """Return the files that a plain `docker compose up` would add to those of the import, such as a new override."""
+    own = {file.resolve() for file in sources.list_files(source.choices, source.folder)}
+    usual: list[str] = []
+    with suppress(ConfigError):
+        usual = reading.usual_files()
+    unread = [name for name in usual if Path(name).resolve() not in own]
+    return unread if len(unread) < len(usual) else []
 
 
 def _list_trees(project: str, current: Revision) -> dict[str, Path]:

@@ -25,7 +25,7 @@ from osvc_ha.project.translate.earlier_imports import refuse_earlier_import
 from osvc_ha.project.translate.project import Choices, File, Project, make_allowed_name
 from osvc_ha.project.translate.services import Import, deployed, imported
 
-from . import literals, output, reading
+from . import host_names, literals, output, reading
 from .mounted import read_small_file
 
 AGENTS = ("2.1", "3")
@@ -79,6 +79,9 @@ def read_elsewhere(record: Record, directory: str, host: Host) -> Source:
     own = output.read_choices(Path(_move_path(record.folder, moves)), host)
     stored = read_stored_choices(record)
     choices = own._replace(namespace=stored.namespace, home=stored.home, agent=stored.agent) if own.files else stored
+    if not os.path.exists(os.path.join(real, host_names.FILE)):
+        # We have written that file, so a checkout lacks it. The services keep their host names anyway.
+        choices = choices._replace(files=tuple(file for file in choices.files if os.path.basename(file) != host_names.FILE))
     if not all(is_within(str(file), record.directory) for file in list_files(choices, Path(record.folder))):
         raise ConfigError(f"--from {directory}: {record.name} has Compose files outside of its directory; update it where it lies")
     source = read_moved(record, choices, moves, host)

@@ -1,0 +1,34 @@
+"""Real Compose reads a project from a checkout, for `update --from`."""
+
+from pathlib import Path
+
+import pytest
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.project.apply import host_names, output, sources
+from osvc_ha.project.plan.record import Record
+from osvc_ha.project.translate.project import Choices
+from tests.support.nodes.private_engine import why_no_engine
+
+pytestmark = pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())
+
+
+def read_checkout(checkout, *names):
+    """The project in /srv/shop was imported with these files."""
+    choices = Choices(files=tuple(f"../{name}" for name in names), namespace="shop", agent="3", home="n1")
+    settings = {f"/srv/shop/opensvc/{output.SETTINGS}": (output.spell_choices(choices), 0o644, "0:0")}
+    record = Record("shop", "n1", "/srv/shop", "/srv/shop/opensvc", [f"/srv/shop/{name}" for name in names], [], settings, ["web"], [], [])
+    (checkout / "compose.yaml").write_text("services: {web: {image: 'shop:2'}}")
+    return sources.read_elsewhere(record, str(checkout), Host())
+
+
+def test_a_checkout_needs_no_file_that_leave_or_restore_has_written(tmp_path):
+    source = read_checkout(tmp_path, "compose.yaml", host_names.FILE)
+    assert source.project.document["services"]["web"]["image"] == "shop:2"
+    assert sources.list_files(source.choices, source.folder) == [Path("/srv/shop/compose.yaml")]
+
+
+def test_a_checkout_without_a_file_of_its_user_is_refused(tmp_path):
+    with pytest.raises(ConfigError, match="compose.prod.yaml: no such file"):
+        read_checkout(tmp_path, "compose.yaml", "compose.prod.yaml")
