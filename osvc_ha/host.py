@@ -20,6 +20,7 @@ lazy import tempfile
 from osvc_ha.machine import durable
 from osvc_ha.machine.child import PIPES, Redirection, command, launched
 from osvc_ha.machine.connect import LARGEST_ANSWER, connect
+from osvc_ha.machine.memory_files import open_in_memory
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.ports import ask_kernel, sockets
 from osvc_ha.machine.whole_files import read_text
@@ -81,7 +82,7 @@ class Host:
 
     def _run_spooled(self, argv: Sequence[str], seconds: float, text: str, env: Mapping[str, str] | None) -> Completed:
         # Not on a disk, which may be full.
-        with tempfile.TemporaryFile(dir="/dev/shm") as out, tempfile.TemporaryFile(dir="/dev/shm") as errors:
+        with open(open_in_memory(), "w+b") as out, open(open_in_memory(), "w+b") as errors:
             code = Host.run(self, argv, seconds, text, env, Redirection(sink=out, errors=errors)).code
             out.seek(0)
             errors.seek(0)

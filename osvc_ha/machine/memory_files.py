@@ -1,4 +1,4 @@
-"""Files for secrets that a program takes only as a path. They are on no disk, and have no name."""
+"""Files that are on no disk, and have no name: for secrets that a program takes only as a path, and for output."""
 
 from __future__ import annotations
 

@@ -173,7 +173,7 @@ class Converger:
 
     def _try_each(self, steps: Sequence[Step]) -> list[str]:
         failures: list[str] = []
-        for do, same in groupby(steps, lambda step: step.do):
+        for do, same in groupby(steps, lambda step: step.do.phase):
             # What removes data or copies waits for all that comes before it.
             if failures and do in (Do.PURGE, Do.ERASE):
                 continue
@@ -187,7 +187,7 @@ class Converger:
         return failures
 
     def _do(self, steps: Sequence[Step]) -> None:
-        for _, same in groupby(list_work(list(steps)), lambda step: step.do):
+        for _, same in groupby(list_work(list(steps)), lambda step: step.do.phase):
             self._writer.check_turn()
             self.worker.do_steps(list(same))
 

@@ -72,7 +72,10 @@ class Cutover:
         self._changed = {path: self._configs[path] for path in (*changed, *deployment.folders) if path != self._network}
         # Restored data does not change, so an active folder takes all of it ahead. Only the containers have to stop.
         earlier = self._earlier.items() if deployment.is_restore else ()
-        self._paused = [path for path, service in earlier if path in self._services and can_swap(service, self._configs[path])]
+        swappable = [path for path, service in earlier if path in self._services and can_swap(service, self._configs[path])]
+        # The other services start before the paused ones, so none of them may need one.
+        last = max((one.group.rank for path, one in self._services.items() if path not in swappable), default=-1)
+        self._paused = [path for path in swappable if self._services[path].group.rank > last]
         self._changed = {path: config for path, config in self._changed.items() if path not in self._paused}
         self._gone = sorted(deployment.earlier.keys() - goal.services.keys())
         self._ran = {path for path, service in self._earlier.items() if service.placed()}

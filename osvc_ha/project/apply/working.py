@@ -1,4 +1,4 @@
-"""Does the steps that the planner has found. Each kind of step has one method, which gets all steps of that kind."""
+"""Does the steps that the planner has found. Each phase has one method, which gets all of its steps."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Worker:
         self._network = locate_network(writer.project)
 
     def do_steps(self, steps: Steps) -> None:
-        """Do steps of one kind."""
+        """Do the steps of one phase."""
         methods: Mapping[Do, Callable[[Steps], object]] = {
             Do.STORE_KEYS: self._store_keys,
             Do.FETCH: self._fetch,
@@ -71,7 +71,6 @@ class Worker:
             Do.SET_NETWORK: self._set_network,
             Do.CREATE: self._create,
             Do.REPLACE: self._replace,
-            Do.START: self._start,
             Do.OPEN: self._open,
             Do.PLACE: self._place,
             Do.EXTEND: self._extend,
@@ -81,7 +80,7 @@ class Worker:
             Do.ERASE: self._erase,
             Do.TIDY: self._tidy,
         }
-        methods[steps[0].do](steps)
+        methods[steps[0].do.phase](steps)
 
     @property
     def _goal(self) -> Revision:
@@ -188,10 +187,11 @@ class Worker:
         self._orders.for_each(create, [step.path for step in steps], "creating", WAITING_AT_ONCE)
 
     def _replace(self, steps: Steps) -> None:
-        """A container may pass from one service to another, so those that change their shape all stop first."""
+        """Replace and start services in their order. A container may pass to another service, so those that change shape stop first."""
         orders = self._orders
         cluster = orders.read()
-        configs = {step.path: self._choose_config(step.path) for step in steps}
+        configs = {step.path: self._choose_config(step.path) for step in steps if step.do is Do.REPLACE}
+        stopped = {step.path for step in steps if step.do is Do.START}
         whole = [path for path, config in configs.items() if not can_swap(cluster.object(path), config)]
         for path in configs:
             edits.carry_edits(path, self._goal.services[path], orders)
@@ -199,7 +199,6 @@ class Worker:
         running = {row.service for row in list_rows(list(configs), orders) if row.health in RUNNING}
 
         def replace_service(own: Orders, path: str) -> None:
-            self._writer.check_turn()
             if path not in whole:
                 own.clear(path)
                 updating.replace_version(path, configs[path], own, dict.fromkeys(cluster.nodes, (updating.BY_LABEL,)), path in running)
@@ -209,10 +208,17 @@ class Worker:
             if cluster.object(path).placed():
                 self._start_service(own, path)
 
+        def bring_up(own: Orders, path: str) -> None:
+            self._writer.check_turn()
+            if path in configs:
+                replace_service(own, path)
+            if path in stopped:
+                self._start_service(own, path)
+
         # What serves is replaced one at a time, and a failure ends that. What is stopped has clients that wait.
-        for is_serving, same in groupby(configs, lambda path: path in running and path not in whole):
+        for is_serving, same in groupby(dict.fromkeys(step.path for step in steps), lambda path: path in running and path not in whole):
             for paths in ([path] for path in same) if is_serving else [list(same)]:
-                orders.for_each(replace_service, paths, "starting the containers", WAITING_AT_ONCE)
+                orders.for_each(bring_up, paths, "starting the containers", WAITING_AT_ONCE)
 
     def _thaw_running(self, path: str, orders: Orders) -> None:
         """An instance that a change has found frozen by an earlier step is thawed when its containers are healthy."""
@@ -220,9 +226,6 @@ class Worker:
         for node in service.placed():
             if service.instances[node].frozen and f"{path}@{node}" not in self._writer.head.found.frozen:
                 orders.quietly().act(path, "thaw_instance", node)
-
-    def _start(self, steps: Steps) -> None:
-        self._orders.for_each(self._start_service, [step.path for step in steps], "starting", WAITING_AT_ONCE)
 
     def _start_service(self, orders: Orders, path: str) -> None:
         """A new version of a project has to become healthy. A new project has no better one to return to."""

@@ -69,6 +69,11 @@ class Do(IntEnum):
         return self < Do.INSTALL_FILES
 
     @property
+    def phase(self) -> Do:
+        """The steps of one phase are done together. A service may need another one, whether that is new or changed."""
+        return Do.REPLACE if self is Do.START else self
+
+    @property
     def is_switch(self) -> bool:
         """It comes before a new revision counts."""
         return self < Do.OPEN
@@ -88,7 +93,7 @@ def plan_project(goal: Revision | None, current: Revision | None, head: Head, ob
     planner = _Planner(goal, current, head, observed)
     steps = list(planner.plan_end() if goal and goal.is_end else planner.plan_life())
     ranks = {path: service.rank for path, service in goal.services.items()} if goal else {}
-    return sorted(steps, key=lambda step: (step.do, ranks.get(step.path, 0), step.path, step.node))
+    return sorted(steps, key=lambda step: (step.do.phase, ranks.get(step.path, 0), step.path, step.do, step.node))
 
 
 def list_work(steps: list[Step]) -> list[Step]:

@@ -16,7 +16,7 @@ from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.project.apply import changing, converging, supplying
 from osvc_ha.project.ledger import files, gate, watching, writer
-from osvc_ha.project.plan.head import erase_project
+from osvc_ha.project.plan.head import Stage, erase_project
 from osvc_ha.project.plan.observed import NodeFacts
 from osvc_ha.project.plan.pinning import VARIABLES, read_label
 from osvc_ha.project.plan.revision import Service, stamp_part
@@ -352,11 +352,19 @@ class Worker:
         world.pass_moment()
         service.config = config
         for node in nodes:
+            self._check_dependencies(step.path, config)
             world.pass_moment()
             world.start_instance(step.path, node)
         world.pass_moment()
         service.thawed |= thawed & {*world.living}
         return None
+
+    def _check_dependencies(self, path, config):
+        """The new container would wait for them, while the old one is gone."""
+        world = self._world
+        if self._writer.head.stage is Stage.SWITCHING and len(world.living) == len(world.machines):
+            needed = re.findall(r"--after=([^:]+):", str(config))
+            assert all(world.services[other].running for other in needed), f"{path} is replaced before {needed} runs"
 
     def _start(self, step, service):
         world = self._world

@@ -23,11 +23,12 @@ from osvc_ha.project.ledger import files
 from osvc_ha.project.ledger.watching import plan_here
 from osvc_ha.project.ledger.writer import Busy, claim_project
 from osvc_ha.project.plan.head import OldContainer, Stage
+from osvc_ha.project.plan.observed import Observed
 from osvc_ha.project.plan.pinning import pin_service
 from osvc_ha.project.plan.revision import Files, Revision, Service, Store, Tree, Verb, name_generation, name_moved
 from osvc_ha.project.plan.rolling_back import write_rollback
 from osvc_ha.project.plan.scopes import fit_config
-from osvc_ha.project.plan.steps import list_work
+from osvc_ha.project.plan.steps import Do, list_work, plan_project, preview_head
 from osvc_ha.project.translate.project import Choices, File, Project, make_allowed_name
 from osvc_ha.project.translate.services import imported
 from tests.support.clusters.simulated import Killed, Orders, Simulated, World
@@ -321,3 +322,16 @@ def test_no_rollback_leads_behind_a_restore(operator):
         assert bool(before) == (verb is Verb.UPDATE)
     with pytest.raises(ConfigError, match="has had no update since its restore"):
         write_rollback(operator.project, operator.read_current(), None, "", 9, 0.0)
+
+
+def test_a_new_dependency_starts_before_its_client_is_replaced(operator):
+    """The client's new container would wait a minute for it, and then start without it."""
+    name, client = next(iter(operator.site.containers.items()))
+    new = replace(client, port=9099, has_volume=False, needs=())
+    site = replace(operator.site, containers={**operator.site.containers, "zeta": new, name: replace(client, needs=("zeta",))})
+    with changing.open_change(operator.project, orders := Orders(operator.world.machines["n1"])) as writer:
+        goal = operator.draft(site, Verb.UPDATE, writer, orders)
+        observed = Observed(operator.project, orders.read(), {})
+        steps = [(step.do, step.path) for step in plan_project(goal, writer.current, preview_head(writer.head, 2), observed)]
+    replaced = next(path for do, path in steps if do is Do.REPLACE and "zeta" in str(goal.services[path].config))
+    assert steps.index((Do.START, f"{operator.project}/svc/zeta")) < steps.index((Do.REPLACE, replaced))
