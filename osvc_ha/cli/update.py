@@ -16,6 +16,7 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.project.apply import importing, renewing, updating
 from osvc_ha.project.apply.changing import Outcome, make_whole_orders, open_change, read_current, run_revision
+from osvc_ha.project.apply.drafting import list_deferred
 from osvc_ha.project.apply.versions import MIGRATIONS, find_earlier
 from osvc_ha.project.backup import taking
 from osvc_ha.project.ledger.writer import Reader
@@ -67,13 +68,14 @@ def command(
         is_same = importing.is_same(goal, current) and not steps and not backup
         if not yes:
             lines = [step.line for step in steps] or [f"no container of {service} has changed"]
+            lines += list_deferred(deployment)
             lines += ["--pull is not done yet, and may change more"] if pull else []
             if is_same and not pull:
                 return shape.show(form, {"messages": lines, "done": False}, lines)
             is_backed_up = importing.has_new_image(goal, current) if backup is None else backup
             return _show_preview(lines, project, is_backed_up, form)
         if is_same and renewing.is_at_rest(reader, orders):
-            return show_outcome(project, Outcome([importing.describe_no_change(project, current)], current.number), form)
+            return show_outcome(project, Outcome(importing.describe_no_change(deployment, current), current.number), form)
         with open_change(project, orders) as writer:
             return show_outcome(project, renewing.update_project(source, current, writer, backup, orders), form)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 
@@ -23,13 +24,25 @@ def order_nodes(target: Target) -> list[str]:
     return sorted(reversed(service.placed()), key=target.leader().__eq__)
 
 
-def restart_instances(target: Target, node: str, seconds: int) -> None:
+def restart_instances(target: Target, node: str, seconds: int, say: Callable[[str], None] = lambda line: None) -> None:
     """The node starts its instance again even if this process is killed. ApplyError when the service stays degraded."""
     with holding(Dialogue(target.reach(node, OM_SECONDS), hold_stop, target.locate(node), seconds)) as go_on:
         go_on()
         go_on()
-    if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):
-        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; fix that, and repeat this command")
+    troubles = [""]
+
+    def is_decided() -> bool:
+        """A lost node may stay away for good."""
+        trouble = target.state()[1]
+        if trouble and trouble != troubles[-1]:
+            say(f"{target.path}: waiting, because {trouble}")
+        troubles.append(trouble)
+        cluster = target.read()
+        return not trouble or not {*cluster.object(target.path).scope} <= {*cluster.alive()}
+
+    target.host.wait(is_decided, seconds, 1.0)
+    if troubles[-1]:
+        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {troubles[-1]}; fix that, and repeat this command")
 
 
 @answerable

@@ -31,6 +31,21 @@ from .adopting import StoreAdoption
 from .deploying import Deployment
 
 
+def is_deferred(path: str, deployment: Deployment) -> bool:
+    """Has a store to stay as it is? With a node down, the restart of another member would stop its writes."""
+    cluster = deployment.orders.read()
+    return path in cluster.objects and path not in deployment.stores and len(cluster.alive()) < len(cluster.nodes)
+
+
+def list_deferred(deployment: Deployment) -> Iterator[str]:
+    """Yield a line for each store that an update would otherwise restart."""
+    for path, store in deployment.result.stores.items():
+        if is_deferred(path, deployment):
+            env = deployment.orders.read().object(path).env
+            if any(env.get(key, "").split() != value.split() for key, value in adopting.choose_changes(path, store, deployment).items()):
+                yield f"! {path} keeps its image and its limits while a node is down; repeat this update when that is back"
+
+
 class Draft:
     """Makes one revision. before: the one to which a rollback leads. originals: the sum of each tree -> where this node has it."""
 
@@ -151,7 +166,10 @@ class Draft:
         if self._current and path in self._current.stores and not surveyed:
             # Without what the adoption has found, an update that changes nothing would make another revision.
             kept.update({key: found.env.get(key, "") for key in self._current.stores[path].values})
-        values = {**kept, **adopting.choose_changes(path, store, self._deployment), **surveyed}
+        changes = adopting.choose_changes(path, store, self._deployment)
+        if is_deferred(path, self._deployment):
+            changes = {key: found.env.get(key, "") for key in changes}
+        values = {**kept, **changes, **surveyed}
         settings = found.env.get("settings")
         pin = Pin(store.container.image, values["image"], values["image"])
         return Store(store.kind, values, [pin], Files(shared=[settings] if settings else []))

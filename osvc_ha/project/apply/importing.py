@@ -34,7 +34,7 @@ from .changing import Outcome, describe_outcome, preview_revision, refuse_unfini
 from .converging import Converger, describe_found
 from .cutover import Cutover
 from .deploying import Deployment
-from .drafting import Draft
+from .drafting import Draft, list_deferred
 from .engine_trial import find_unfit
 from .sources import Source, convert_source
 from .versions import MIGRATIONS
@@ -75,7 +75,7 @@ def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) 
         if is_same(goal, current) and not list_work(steps) and not backup:
             converger = Converger(writer, orders)
             converger.settle()
-            return Outcome([describe_no_change(project, current)], current.number, converger.failures)
+            return Outcome(describe_no_change(deployment, current), current.number, converger.failures)
     outcome = import_project(deployment, writer, Verb.UPDATE if current else Verb.IMPORT, backup)
     lines = [f"{project} runs revision {outcome.revision}", *outcome.lines]
     if current and writer.head.before and writer.find_revision(writer.head.before) == current:
@@ -92,9 +92,10 @@ def add_first_backup(project: str, outcome: Outcome, orders: Orders) -> Outcome:
         return outcome._replace(failures=[*outcome.failures, failure])
 
 
-def describe_no_change(project: str, current: Revision) -> str:
+def describe_no_change(deployment: Deployment, current: Revision) -> list[str]:
     """Return the answer to an update that brings nothing."""
-    return f"no container of {project} has changed; it runs revision {current.number}"
+    project = deployment.result.choices.namespace
+    return [f"no container of {project} has changed; it runs revision {current.number}", *list_deferred(deployment)]
 
 
 def refuse_import(deployment: Deployment) -> None:
@@ -253,6 +254,7 @@ def _list_remarks(goal: Revision, deployment: Deployment) -> list[str]:
     orders = deployment.orders
     gone = sorted(({entry.partition(":")[0] for entry in goal.moved} - goal.parts.keys()) & orders.read().objects.keys())
     lines = [f"{path} is no longer in the project, and is stopped; `osvc-ha remove {path}` sets its data aside" for path in gone]
+    lines += list_deferred(deployment)
     if deployment.current is None and goal.record and (names := old_directory.list_unlocked(goal.record, orders.host)):
         lines.append(f"! `docker compose run` in {goal.record.directory} can still start {', '.join(names)} on the old data")
     return lines

@@ -167,9 +167,13 @@ class Worker:
             writer.write(replace(writer.head, renewing=[path]))
             adopting.change_values(path, values, orders)
             target = find_target(path, "", None, None, "", "drill")
-            for node in rolling.order_nodes(target):
-                orders.say(f"{path}: restarting on {node}")
-                rolling.restart_instances(target, node, int(orders.seconds))
+            if writer.head.stage is Stage.RETURNING and (trouble := target.state()[1]):
+                # Another restart could stop its writes. Its status names each member that needs one.
+                orders.say(f"! {path} has its old settings again, and no member is restarted: {trouble}")
+            else:
+                for node in rolling.order_nodes(target):
+                    orders.say(f"{path}: restarting on {node}")
+                    rolling.restart_instances(target, node, int(orders.seconds), orders.say)
             writer.write(replace(writer.head, renewing=()))
 
     def _start_stores(self, steps: Steps) -> None:
