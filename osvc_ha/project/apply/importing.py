@@ -76,8 +76,10 @@ def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) 
             converger = Converger(writer, orders)
             converger.settle()
             return Outcome(describe_no_change(deployment, current), current.number, converger.failures)
+    # Afterwards an image's name may mean what runs.
+    deferred = list(list_deferred(deployment))
     outcome = import_project(deployment, writer, Verb.UPDATE if current else Verb.IMPORT, backup)
-    lines = [f"{project} runs revision {outcome.revision}", *outcome.lines]
+    lines = [f"{project} runs revision {outcome.revision}", *outcome.lines, *deferred]
     if current and writer.head.before and writer.find_revision(writer.head.before) == current:
         lines.append(f"`osvc-ha rollback {project} --yes` takes this back; {MIGRATIONS}")
     return outcome._replace(lines=lines)
@@ -254,7 +256,6 @@ def _list_remarks(goal: Revision, deployment: Deployment) -> list[str]:
     orders = deployment.orders
     gone = sorted(({entry.partition(":")[0] for entry in goal.moved} - goal.parts.keys()) & orders.read().objects.keys())
     lines = [f"{path} is no longer in the project, and is stopped; `osvc-ha remove {path}` sets its data aside" for path in gone]
-    lines += list_deferred(deployment)
     if deployment.current is None and goal.record and (names := old_directory.list_unlocked(goal.record, orders.host)):
         lines.append(f"! `docker compose run` in {goal.record.directory} can still start {', '.join(names)} on the old data")
     return lines
