@@ -61,6 +61,7 @@ class Adoption(NamedTuple):
     finish: makes the whole copy this node's data, with which the service begins. judge_image: why a restart cannot bring the
     data to another image, or "". list_folders: where a node has data, if that is all that the store keeps. Otherwise has_data says
     whether there is anything, and discard deletes it while nothing runs. begins_alone: one member takes writes; else a majority does.
+    outlasts_replicas: the leader goes on taking writes when all other members have stopped.
     resume: follows the start of the first member, before any client comes.
     name_anew: (end of a name) -> the values of [env], beside the directory, that keep restored data apart from the data before it.
     forget: deletes what other services know of data that is set aside.
@@ -76,6 +77,7 @@ class Adoption(NamedTuple):
     has_data: Callable[[Any, Cluster, Host], bool] = lambda config, cluster, host: False
     discard: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
     begins_alone: bool = True
+    outlasts_replicas: bool = False
     resume: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
     name_anew: Callable[[Any, str], Mapping[str, str]] = lambda config, generation: {}
     forget: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None

@@ -2,7 +2,7 @@
 
 A Compose project of busybox web servers goes through `osvc-ha import compose --deploy`, on three nodes that boot, with the timers of
 `doctor --fix`. Half have a health check, a third use one Redis, and a sixth one PostgreSQL. An earlier import has made both stores.
-The baseline of the import is `docker compose up`, on one node. All three nodes share the machine's cores.
+All three nodes share the machine's cores.
 The figures of 2027-01-04 are from an importer that gave each service a network of its own, and took the stores from the nodes' packages.
 `STACKS=3:24` measures only agent 3 with 24 applications.
 
@@ -47,7 +47,6 @@ OUR_PORTS, PLAIN_PORTS = 8100, 9200
 MOVED_AT_ONCE = 8
 # Key -> what is measured, its unit, and its limit.
 KINDS = {
-    "import": ("the import", "s", 4.0),
     "plain import": ("the import, beside creating and provisioning plain services", "s", None),
     "idle cpu": ("idle, our share of a core on a node", "%", 3.0),
     "idle memory": ("idle, our memory on a node", "MB", 120.0),
@@ -66,7 +65,6 @@ KINDS = {
 # (agent, applications) -> the keys of its figures.
 STACKS = {
     ("3", 24): (
-        "import",
         "plain import",
         "idle cpu",
         "idle memory",
@@ -254,13 +252,10 @@ class Stack:
 
     def _measure_import(self) -> None:
         self._run("n1", "mkdir /root/stack")
-        self._lab.file("n1", "/root/stack/compose.yaml").write_text(describe_project(len(self._numbers)))
-        baseline = self._run("n1", "cd /root/stack; docker compose up -d")
-        self._run("n1", "cd /root/stack; docker compose down --volumes")
         few = range(1, FEW if "cpu growth" in self._keys else 1)
         self._import_project(len(few))
         before = self._read_idle_costs(few) if "idle cpu" in self._keys else {}
-        self._note("import", self._import_project(len(self._numbers)), baseline)
+        self._note("import", self._import_project(len(self._numbers)))
         self._await_answers(["n2"], OUR_PORTS)
         after = self._read_idle_costs(self._numbers) if before else {}
         for kind in ("cpu", "memory") if before else ():

@@ -123,7 +123,7 @@ class Cutover:
     def _thin_out(self, orders: Orders, path: str) -> None:
         """Do as much of a store's stop as no client notices."""
         orders.freeze(path)
-        if load_adoption(KINDS[self._deployment.result.stores[path].kind].system).begins_alone:
+        if load_adoption(KINDS[self._deployment.result.stores[path].kind].system).outlasts_replicas:
             stop_replicas(path, orders)
 
     def _provision_ahead(self, orders: Orders, path: str) -> None:

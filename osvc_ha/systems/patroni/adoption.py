@@ -210,6 +210,7 @@ ADOPTION = Adoption(
     judge_image,
     has_data=has_data,
     discard=discard,
+    outlasts_replicas=True,
     resume=resume,
     name_anew=name_anew,
     forget=forget,

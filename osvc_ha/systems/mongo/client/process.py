@@ -204,9 +204,17 @@ def _shut_down(peer: Peer, seconds: float, force: bool) -> bool:
     except Trouble as trouble:
         if trouble.fault is Fault.COMMAND and not trouble.denied:
             raise ApplyError(trouble.words) from trouble
+        if trouble.denied:
+            _shorten_signaled_stop(peer, seconds)
         # It closes the connection instead of an answer.
         return trouble.fault is Fault.SILENT
     return True
+
+
+def _shorten_signaled_stop(peer: Peer, seconds: float) -> None:
+    """A mongod without logins takes `shutdown` only from localhost, but its parameters from anywhere."""
+    with suppress(Trouble), session(peer, seconds) as talk:
+        talk.ask("setParameter", shutdownTimeoutMillisForSignaledShutdown=1000 * QUIESCE_SECONDS)
 
 
 # This node's mongod.log: begin a new one, and keep HAProxy's checks out of it.
