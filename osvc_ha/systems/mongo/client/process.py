@@ -214,7 +214,9 @@ def _shut_down(peer: Peer, seconds: float, force: bool) -> bool:
 def _shorten_signaled_stop(peer: Peer, seconds: float) -> None:
     """A mongod without logins takes `shutdown` only from localhost, but its parameters from anywhere."""
     with suppress(Trouble), session(peer, seconds) as talk:
-        talk.ask("setParameter", shutdownTimeoutMillisForSignaledShutdown=1000 * QUIESCE_SECONDS)
+        # A primary needs that time for a successor to catch up.
+        if not talk.hello().get("isWritablePrimary"):
+            talk.ask("setParameter", shutdownTimeoutMillisForSignaledShutdown=1000 * QUIESCE_SECONDS)
 
 
 # This node's mongod.log: begin a new one, and keep HAProxy's checks out of it.
