@@ -76,7 +76,8 @@ class Cutover:
         # The other services start before the paused ones, so none of them may need one.
         last = max((one.group.rank for path, one in self._services.items() if path not in swappable), default=-1)
         self._paused = [path for path in swappable if self._services[path].group.rank > last]
-        self._changed = {path: config for path, config in self._changed.items() if path not in self._paused}
+        # No container may go on from the old data to the restored data.
+        self._changed = {path: self._configs[path] for path in (*self._changed, *swappable) if path not in self._paused}
         self._gone = sorted(deployment.earlier.keys() - goal.services.keys())
         self._ran = {path for path, service in self._earlier.items() if service.placed()}
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
