@@ -4,6 +4,7 @@ Three nodes boot, with agent 3, and share the machine's cores. The first project
 volume, and PostgreSQL and Redis. Its import is the cluster's first: it includes etcd, the copies of the images, and the first backup.
 The update changes a variable of the server without a volume. The site is away from the first failed request to the last, at 20 a second.
 Its own stop and start is the time of `docker compose down` and `up`, until it answers. The second project has 24 such servers.
+Both imports keep two cores busy from their beginning to their end.
 """
 
 from __future__ import annotations
