@@ -38,10 +38,9 @@ def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
 
     config, maps = read_config(lab, "n1"), Path(f"/proc/{lab.patroni('n1')}/maps").read_text()
     assert all(path.startswith("/.node/") for path in re.findall(r"/\S+\.so\S*", maps)), "Patroni needs the image's libc"
-    assert (
-        ask(lab, "n1", "shop", "weak", "shop", f"COPY (SELECT) TO PROGRAM 'test $(id -u) = {config.user} -a ! -e {lab.password_file}'")
-        == ""
-    )
+    # A program that ends before it has read the row breaks PostgreSQL's pipe.
+    program = f"read row; test $(id -u) = {config.user} -a ! -e {lab.password_file}"
+    assert ask(lab, "n1", "shop", "weak", "shop", f"COPY (SELECT) TO PROGRAM '{program}'") == ""
 
     lab.kill(lab.patroni("n1"))
     wait_until("the container has ended", lambda: not postmaster(config, lab.host), PATIENCE)
