@@ -28,6 +28,7 @@ with subprocess.Popen([sys.argv[1], *options], stdout=subprocess.DEVNULL) as ser
 
 
 def test_the_signal_after_a_denied_shutdown_does_not_wait_for_clients(tmp_path):
+    """Otherwise each stop takes 15 s longer."""
     argv = ["unshare", "--net", sys.executable, "-c", IN_A_NETWORK, find_mongod(), tmp_path]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=90, check=False)
     assert done.stdout.split() == ["15000", "False", "0"], done.stderr

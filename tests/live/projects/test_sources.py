@@ -24,11 +24,13 @@ def read_checkout(checkout, *names):
 
 
 def test_a_checkout_needs_no_file_that_leave_or_restore_has_written(tmp_path):
+    """That file is in nobody's git."""
     source = read_checkout(tmp_path, "compose.yaml", host_names.FILE)
     assert source.project.document["services"]["web"]["image"] == "shop:2"
     assert sources.list_files(source.choices, source.folder) == [Path("/srv/shop/compose.yaml")]
 
 
 def test_a_checkout_without_a_file_of_its_user_is_refused(tmp_path):
+    """The update would drop its settings."""
     with pytest.raises(ConfigError, match="compose.prod.yaml: no such file"):
         read_checkout(tmp_path, "compose.yaml", "compose.prod.yaml")

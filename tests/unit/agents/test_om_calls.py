@@ -30,12 +30,14 @@ def write_om(tmp_path, monkeypatch):
 
 
 def test_an_action_prints_and_ends_after_its_caller_is_killed(write_om, tmp_path):
+    """Otherwise the agent calls the instance starting for good."""
     write_om(f"kill -KILL $PPID; while kill -0 $PPID 2>/dev/null; do sleep 0.05; done; echo one; echo two >&2; touch {tmp_path}/ended")
     assert subprocess.run([sys.executable, "-c", CALLER], check=False).returncode == -9
     wait_until("the end of the action", (tmp_path / "ended").exists, 10)
 
 
 def test_a_failed_action_has_the_agents_reason(write_om):
+    """The error names the command too."""
     write_om("echo 'no such image' >&2; exit 1")
     with pytest.raises(ApplyError, match="om shop/svc/web instance start: .*no such image"):
         act_on_instance("shop/svc/web", "start_instance", "3", Host())

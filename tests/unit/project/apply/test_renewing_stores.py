@@ -44,6 +44,7 @@ def test_the_wait_after_a_restart_says_why_and_ends_when_a_node_is_lost(monkeypa
 
 @pytest.mark.parametrize(("down", "image", "count"), [("n2", "new", 1), ("n2", "old", 0), ("", "new", 0)])
 def test_an_update_names_the_store_that_keeps_its_image(monkeypatch, down, image, count):
+    """Only while a node is down, and only if the image differs."""
     monkeypatch.setattr(adopting, "choose_changes", lambda *_: {"image": image})
     orders = SimpleNamespace(read=lambda: make_cluster(down))
     deployment = SimpleNamespace(orders=orders, stores={}, result=SimpleNamespace(stores={PATH: None}))
