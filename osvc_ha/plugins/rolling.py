@@ -29,20 +29,21 @@ def restart_instances(target: Target, node: str, seconds: int, say: Callable[[st
     with holding(Dialogue(target.reach(node, OM_SECONDS), hold_stop, target.locate(node), seconds)) as go_on:
         go_on()
         go_on()
-    troubles = [""]
+    trouble = ""
 
     def is_decided() -> bool:
         """A lost node may stay away for good."""
+        nonlocal trouble
+        before = trouble
         trouble = target.state()[1]
-        if trouble and trouble != troubles[-1]:
+        if trouble and trouble != before:
             say(f"{target.path}: waiting, because {trouble}")
-        troubles.append(trouble)
         cluster = target.read()
         return not trouble or not {*cluster.object(target.path).scope} <= {*cluster.alive()}
 
     target.host.wait(is_decided, seconds, 1.0)
-    if troubles[-1]:
-        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {troubles[-1]}; fix that, and repeat this command")
+    if trouble:
+        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {trouble}; fix that, and repeat this command")
 
 
 @answerable

@@ -35,6 +35,7 @@ from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
 from osvc_ha.plugins.logins import find_silence
+from osvc_ha.project.plan.revision import find_other_values
 from osvc_ha.project.translate.own_image import AdoptedStore, merge_run_args
 
 from .deploying import Deployment
@@ -285,8 +286,7 @@ def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
     """Set those values of a service's [env] that differ, and return whether any did."""
 
     def find_different() -> dict[str, str]:
-        env = orders.read().object(path).env
-        return {key: value for key, value in values.items() if env.get(key, "").split() != value.split()}
+        return find_other_values(orders.read().object(path), values)
 
     if not (different := find_different()):
         return False

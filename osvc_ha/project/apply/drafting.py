@@ -18,7 +18,7 @@ from osvc_ha.cluster.imported import DATA, GENERATION, OWNER, PARTS
 from osvc_ha.machine.engine.values import DOCKER
 from osvc_ha.machine.issuing import self_signed
 from osvc_ha.project.plan.pinning import name_pinned, pin_service
-from osvc_ha.project.plan.revision import Files, Pin, Revision, Service, Store, Tree, Verb, name_moved
+from osvc_ha.project.plan.revision import Files, Pin, Revision, Service, Store, Tree, Verb, find_other_values, name_moved
 from osvc_ha.project.translate import services as translated
 from osvc_ha.project.translate.containers import Container
 from osvc_ha.project.translate.host_names import choose_host_names
@@ -40,10 +40,10 @@ def is_deferred(path: str, deployment: Deployment) -> bool:
 def list_deferred(deployment: Deployment) -> Iterator[str]:
     """Yield a line for each store that an update would otherwise restart."""
     for path, store in deployment.result.stores.items():
-        if is_deferred(path, deployment):
-            env = deployment.orders.read().object(path).env
-            if any(env.get(key, "").split() != value.split() for key, value in adopting.choose_changes(path, store, deployment).items()):
-                yield f"! {path} keeps its image and its limits while a node is down; repeat this update when that is back"
+        if not is_deferred(path, deployment):
+            continue
+        if find_other_values(deployment.orders.read().object(path), adopting.choose_changes(path, store, deployment)):
+            yield f"! {path} keeps its image and its limits while a node is down; repeat this update when that is back"
 
 
 class Draft:

@@ -96,8 +96,11 @@ class Worker:
         return fit_config(self._goal.services[path], self._network, cluster)
 
     def _ask_nodes[T](self, steps: Steps, what: str, ask: Callable[[Peer], T]) -> list[T]:
+        self._orders.say(f"{', '.join(sorted({step.node for step in steps}))}: {what}")
+        return self._ask_each(steps, ask)
+
+    def _ask_each[T](self, steps: Steps, ask: Callable[[Peer], T]) -> list[T]:
         nodes = sorted({step.node for step in steps})
-        self._orders.say(f"{', '.join(nodes)}: {what}")
         return list(of_each(lambda node: ask(self._orders.reach(node, LONGEST)), nodes).values())
 
     def _store_keys(self, steps: Steps) -> None:
@@ -290,11 +293,9 @@ class Worker:
         def ask(peer: Peer) -> None:
             peer.ask(instances.thaw_instances, [step.path for step in single if step.node == peer.node], orders.seconds)
 
-        def thaw_single() -> None:
-            of_each(lambda node: ask(orders.reach(node, LONGEST)), {step.node for step in single})
-
         orders.say("leaving the services to the agents")
-        run_together(thaw_single, partial(orders.quietly().for_each, Orders.thaw, whole, at_once=WAITING_AT_ONCE))
+        thaw_whole = partial(orders.quietly().for_each, Orders.thaw, whole, at_once=WAITING_AT_ONCE)
+        run_together(partial(self._ask_each, single, ask), thaw_whole)
 
     def _purge(self, steps: Steps) -> None:
         self.aside.append(removal.remove_services(self._project, [step.path for step in steps], self._orders, is_whole=False))

@@ -188,6 +188,11 @@ def read_version(service: Object) -> str:
     return service.env.get(DIGEST) or service.env.get(GENERATION, "")
 
 
+def find_other_values(service: Object, values: Mapping[str, str]) -> dict[str, str]:
+    """Return those of these values that a service's [env] does not have. The agents change white space."""
+    return {key: value for key, value in values.items() if service.env.get(key, "").split() != value.split()}
+
+
 def name_generation(number: int) -> str:
     """Return the end of the directories' names for the restore with this revision's number."""
     return f".r{number}"

@@ -25,7 +25,7 @@ from osvc_ha.project.translate.groups import NETWORK
 from .head import Head, Stage
 from .observed import Observed
 from .pinning import read_label
-from .revision import Revision, Service, Verb, read_version
+from .revision import Revision, Service, Verb, find_other_values, read_version
 from .scopes import fit_config, fit_values, list_scope
 from .swaps import describe_update, is_proxy
 
@@ -231,7 +231,7 @@ class _Planner:
         values = choose_values(path, goal, self._head)
         if read_version(found) != goal.stores[path].version:
             yield Step(Do.SWITCH_STORE, f"{path}: it restarts with the data that it had before the restore", path)
-        elif any(found.env.get(key, "").split() != value.split() for key, value in values.items()) or self._is_renewing(found):
+        elif find_other_values(found, values) or self._is_renewing(found):
             yield Step(Do.RENEW_STORE, f"{path}: its members restart with another image or other limits, one at a time", path)
         if self._has_to_start(found):
             yield Step(Do.START_STORE, f"{path}: it is started", path)

@@ -1,4 +1,4 @@
-"""Real Compose reads a project from a checkout, for `update --from`."""
+"""Real Compose reads a project for an update: from a checkout, or in its own directory."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ import pytest
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.project.apply import host_names, output, sources
+from osvc_ha.project.apply import host_names, output, renewing, sources
 from osvc_ha.project.plan.record import Record
 from osvc_ha.project.translate.project import Choices
 from tests.support.nodes.private_engine import why_no_engine
@@ -34,3 +34,13 @@ def test_a_checkout_without_a_file_of_its_user_is_refused(tmp_path):
     """The update would drop its settings."""
     with pytest.raises(ConfigError, match="compose.prod.yaml: no such file"):
         read_checkout(tmp_path, "compose.yaml", "compose.prod.yaml")
+
+
+@pytest.mark.parametrize(("imported", "unread"), [("compose.yaml", ["compose.override.yaml"]), ("production.yaml", [])])
+def test_an_update_names_an_override_that_it_does_not_read(tmp_path, monkeypatch, imported, unread):
+    """Somebody who has imported other files than the usual ones does not expect those."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("compose.yaml", "compose.override.yaml", "production.yaml"):
+        (tmp_path / name).write_text("services: {web: {image: 'shop:2'}}")
+    source = sources.read_in_place(Choices(files=(f"../{imported}",)), tmp_path / "opensvc", Host())
+    assert renewing._list_unread_files(source) == unread

@@ -1,4 +1,4 @@
-"""A store's members restart only while all nodes are up."""
+"""No member of a store is stopped while its clients need it."""
 
 from contextlib import nullcontext
 from dataclasses import replace
@@ -10,7 +10,7 @@ from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.lab.testing import FakeHost
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins import rolling
-from osvc_ha.project.apply import adopting, drafting
+from osvc_ha.project.apply import adopting, cutover, drafting
 
 PATH = "shop/svc/db"
 NODES = ("n1", "n2", "n3")
@@ -49,3 +49,13 @@ def test_an_update_names_the_store_that_keeps_its_image(monkeypatch, down, image
     orders = SimpleNamespace(read=lambda: make_cluster(down))
     deployment = SimpleNamespace(orders=orders, stores={}, result=SimpleNamespace(stores={PATH: None}))
     assert len(list(drafting.list_deferred(deployment))) == count
+
+
+@pytest.mark.parametrize(("kind", "is_thinned"), [("postgres", True), ("mongodb", False), ("redis", False)])
+def test_a_restore_stops_no_replica_ahead_that_a_write_needs(monkeypatch, kind, is_thinned):
+    """The site still serves then. MongoDB needs a majority, and Redis one replica."""
+    stopped = []
+    monkeypatch.setattr(cutover, "stop_replicas", lambda path, _: stopped.append(path))
+    work = SimpleNamespace(_deployment=SimpleNamespace(result=SimpleNamespace(stores={PATH: SimpleNamespace(kind=kind)})))
+    cutover.Cutover._thin_out(work, SimpleNamespace(freeze=lambda _: None), PATH)
+    assert stopped == ([PATH] if is_thinned else [])
