@@ -66,7 +66,8 @@ def open_source(
         elif _has_directory(record):
             own = output.read_choices(Path(record.folder), host)
             os.chdir(record.directory)
-            source = sources.read_in_place(own if own.files else sources.read_stored_choices(record), Path(record.folder), host)
+            own = sources.drop_stale_host_names(own if own.files else sources.read_stored_choices(record), Path(record.folder))
+            source = sources.read_in_place(own, Path(record.folder), host)
             for name in _list_unread_files(source):
                 orders.say(f"! Compose would also read {name}, and {project} does not; `osvc-ha import compose FILE...` names its files")
         else:

@@ -18,7 +18,7 @@ from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.plan.record import Place, Record
 from osvc_ha.project.translate.containers import is_within
 
-from . import reading
+from . import host_names, reading
 
 BITNAMI_VOLUME = re.compile(r"/bitnami/(?:postgresql|mongodb)/?\Z")
 
@@ -79,9 +79,13 @@ class Returning(Placing):
         return reading.run_compose(list(map(Path, self._record.compose_files)), self._record.profiles, words, LONGEST, self._host)
 
     def write_files(self, replace: bool) -> None:
-        """Write the Compose files and the small files that they name. replace: also those that this node has with another text."""
+        """Write the Compose files and the small files that they name. replace: also those that this node has with another text.
+
+        Our file of host names is always replaced, because an older one may name a container that is gone.
+        """
         for path, (text, mode, owner) in self._record.files.items():
-            if not os.path.lexists(path) or (replace and _read_bytes(path) != text.encode()):
+            is_ours = os.path.basename(path) == host_names.FILE
+            if not os.path.lexists(path) or ((replace or is_ours) and _read_bytes(path) != text.encode()):
                 self._set_aside(path)
                 self._host.replace(Path(path), text, mode)
                 os.chown(path, *map(int, owner.split(":")))

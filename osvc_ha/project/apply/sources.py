@@ -72,6 +72,29 @@ def read_stored_choices(record: Record) -> Choices:
     return output.read_choices_in(record.files[file][0], file)
 
 
+def drop_stale_host_names(choices: Choices, folder: Path, moves: Mapping[str, str] = {}) -> Choices:
+    """Return an update's options without our file of host names, if a checkout lacks it or it names a container that is gone.
+
+    Compose would refuse the project then, and the services keep their host names anyway.
+    """
+    own = [name for name in choices.files if os.path.basename(name) == host_names.FILE]
+    if not own:
+        return choices
+    named = {name: _list_containers(_move_path(str(file), moves)) for name, file in zip(choices.files, list_files(choices, folder))}
+    ours = named.pop(own[0])
+    return choices if ours and ours <= set().union(*named.values()) else choices._replace(files=tuple(named))
+
+
+def _list_containers(path: str) -> set[str]:
+    """Compose says what is wrong with a file that cannot be read."""
+    file = read_small_file(os.path.realpath(path))
+    documents = []
+    with suppress(ConfigError):
+        documents = literals.parse_documents(file.text) if file else []
+    sections = (document.get("services") for document in documents if isinstance(document, dict))
+    return {str(name) for section in sections if isinstance(section, dict) for name in section}
+
+
 def read_elsewhere(record: Record, directory: str, host: Host) -> Source:
     """Read the files of another directory as those of a project."""
     real = os.path.realpath(directory)
@@ -79,9 +102,7 @@ def read_elsewhere(record: Record, directory: str, host: Host) -> Source:
     own = output.read_choices(Path(_move_path(record.folder, moves)), host)
     stored = read_stored_choices(record)
     choices = own._replace(namespace=stored.namespace, home=stored.home, agent=stored.agent) if own.files else stored
-    if not os.path.exists(os.path.join(real, host_names.FILE)):
-        # We have written that file, so a checkout lacks it. The services keep their host names anyway.
-        choices = choices._replace(files=tuple(file for file in choices.files if os.path.basename(file) != host_names.FILE))
+    choices = drop_stale_host_names(choices, Path(record.folder), moves)
     if not all(is_within(str(file), record.directory) for file in list_files(choices, Path(record.folder))):
         raise ConfigError(f"--from {directory}: {record.name} has Compose files outside of its directory; update it where it lies")
     source = read_moved(record, choices, moves, host)
