@@ -19,11 +19,12 @@ def typed(group: MongoGroup, *survivors: str) -> list[str]:
     return ["mongo", "force-reconfig", "--survivors", hosts, "--set", "path=prod/svc/grp", "--set", f"port={group.port}"]
 
 
-def write(group: MongoGroup, node: str, number: int) -> Any:
-    """One document, with the write concern that the set has now."""
+def write(group: MongoGroup, node: str, number: int, is_direct: bool = True) -> Any:
+    """One document, with the write concern that the set has now. is_direct: otherwise the client follows the primary."""
     import pymongo
 
-    client: Any = pymongo.MongoClient(group.addresses[node], group.port, directConnection=True, serverSelectionTimeoutMS=5000)
+    patience = 5000 if is_direct else 30_000
+    client: Any = pymongo.MongoClient(group.addresses[node], group.port, directConnection=is_direct, serverSelectionTimeoutMS=patience)
     with client:
         client.get_database("load").get_collection("kept").insert_one({"_id": number})
         return [each["_id"] for each in client.get_database("load").get_collection("kept").find()]
@@ -55,7 +56,8 @@ def test_m2_a_survivor_goes_on_alone_and_the_others_enter_again(osvc_ha: Command
     running.placed = set(running.nodes)
     running.start("n1", "n2")
     running.eventually(lambda: running.settled() and running.votes() == {"n1": 1, "n2": 1, "n3": 1})
-    assert write(running, running.await_primary(), 3) == [1, 2, 3]
+    # A member that has returned may be taking the role back.
+    assert write(running, running.await_primary(), 3, is_direct=False) == [1, 2, 3]
 
 
 def test_m2_nothing_is_forced_on_a_set_that_can_help_itself(osvc_ha: Command, running: MongoGroup) -> None:
