@@ -51,6 +51,15 @@ class Heard:
     stalled: bool = False
 
 
+def _await_ready(awaited: Mapping[int, int], seconds: float) -> list[int]:
+    """Return the descriptors that have these events. After a stop of this process, poll would sleep the rest of its time first."""
+    with select.epoll() as poller:
+        for number, events in awaited.items():
+            poller.register(number, events)
+        # A wait that has ended that way has not looked at the descriptors.
+        return [number for number, _ in poller.poll(seconds) or poller.poll(0)]
+
+
 class Attendant(Thread):
     """Attends to one group until ``stop``. looks: how often it checked. ended: set when it has to end."""
 
@@ -105,21 +114,21 @@ class Attendant(Thread):
 
     def _listen(self) -> Heard:
         """Wait for something, for TICK at most."""
-        poller = select.poll()
+        awaited = {}
         muted = self._muted_until - time.monotonic()
         if muted <= 0:
-            poller.register(self._ear, select.POLLIN)
+            awaited[self._ear.fileno()] = select.EPOLLIN
         by_number = {}
         for sentinel, subscription in self._subscriptions.items():
             subscription.tend()
             self.say(f"the Sentinel of {subscription.node} refuses to send events", subscription.trouble)
             if subscription.is_open:
                 by_number[subscription.fileno()] = sentinel
-                poller.register(subscription, select.POLLOUT if subscription.wants_to_write else select.POLLIN)
+                awaited[subscription.fileno()] = select.EPOLLOUT if subscription.wants_to_write else select.EPOLLIN
         before = self.listening
         began = time.monotonic()
         seconds = min(TICK, muted) if muted > 0 else TICK
-        ready = [by_number[number] for number, _ in poller.poll(1000 * seconds) if number in by_number]
+        ready = [by_number[number] for number in _await_ready(awaited, seconds) if number in by_number]
         stalled = time.monotonic() - began > TICK + STALL_SECONDS
         speakers = [sentinel for sentinel in ready if self._has_news(self._subscriptions[sentinel])]
         return Heard(tuple(speakers), self._is_poked(), self.listening > before, stalled)

@@ -75,9 +75,7 @@ def test_a_follower_that_was_stopped_needs_no_event(running, writer, monkeypatch
     """What the Sentinels said meanwhile may come a second late, or not at all: it looks by itself for a while."""
     monkeypatch.setattr(old_master, "EVENTS", ("none",))
     with attending(running), writer(running) as load:
-        subprocess.run(["sh", "-c", f"(kill -STOP {os.getpid()}; sleep 1.2; kill -CONT {os.getpid()}) &"], check=True)
-        began = time.monotonic()
-        wait_until("the end of the stop", lambda: time.monotonic() - began > 1.2)
+        subprocess.run(["sh", "-c", f"kill -STOP {os.getpid()}; sleep 1.2; kill -CONT {os.getpid()}"], check=True)
         assert running.sentinel("n3", "SENTINEL", "FAILOVER", "grp") == "OK"
         running.eventually(lambda: running.master() in ("n2", "n3"))
         load.progress()
