@@ -52,6 +52,7 @@ def tidy_node(host: Host, project: str) -> list[str]:
     if current:
         aside = _set_replaced_aside(project, current, head, orders)
         _remove_marks(current, host)
+        _note_images(current, orders)
         _name_images(current, orders)
         if current.record and current.record.home == orders.local and not head.found.containers:
             old_directory.lock_directory(current.record, project, host)
@@ -87,6 +88,17 @@ def _remove_marks(current: Revision, host: Host) -> None:
                 Mark(path, f"folder.{name}", host).remove()
     for path in current.stores:
         Mark(path, "store", host).remove()
+
+
+def _note_images(current: Revision, orders: Orders) -> None:
+    """Let this node know each image by the revision's id, which a backup and `leave` ask for.
+
+    A build with the same files has a new id, and no node fetches what it has already.
+    """
+    here = images.open_images(DOCKER, orders)
+    for pin in {pin for part in current.parts.values() for pin in part.pins if pin.id}:
+        if found := here.find_image(pin.reference):
+            here.note_ids({found.id, pin.id})
 
 
 def _name_images(current: Revision, orders: Orders) -> None:
