@@ -9,13 +9,15 @@ import pytest
 
 from osvc_ha.admin.operations.dependencies import STARTED, Dependency, await_container
 from osvc_ha.agents.orders import Orders
+from osvc_ha.agents.sources import images
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.sdk import Docker
 from osvc_ha.project import containers
-from osvc_ha.project.apply import pausing
+from osvc_ha.project.apply import pausing, tidying
 from osvc_ha.project.apply.returning import Returning
 from osvc_ha.project.plan.record import Place
+from osvc_ha.project.plan.revision import Pin
 from tests.support.nodes.private_engine import running_engine, why_no_engine
 
 pytestmark = pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())
@@ -83,3 +85,12 @@ services:
     assert (tmp_path / "db/data/rows").read_text() == "db"
     Docker(Host()).copy_from_container("shop-cache-1", "/data/rows", tmp_path / "copied")
     assert (tmp_path / "copied").read_text() == "cache"
+
+
+def test_a_node_finds_an_image_by_the_id_of_a_build_that_it_never_had_to_fetch(orders, engine, tmp_path, monkeypatch):
+    """The node of that build may be lost, and a backup asks for its id."""
+    monkeypatch.setattr(images, "NOTES", tmp_path / "notes")
+    rebuilt = f"sha256:{'7' * 64}"
+    assert images.find_image("docker", rebuilt, orders.host) is None
+    tidying._note_images(SimpleNamespace(parts={"shop/svc/web": SimpleNamespace(pins=[Pin("shop:1", IMAGE, rebuilt)])}), orders)
+    assert images.find_image("docker", rebuilt, orders.host).id == engine.must("image", "inspect", "--format={{.Id}}", IMAGE).strip()
