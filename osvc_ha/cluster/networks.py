@@ -38,6 +38,10 @@ PREFIX_LENGTH = 20
 MOST_NODES = 15
 # The UDP port of the tunnels. A node passes on what it gets at one of the next MOST_NODES ports.
 PORT = 1240
+# What a tunnel carries in a VPN with an MTU of 1280. The tunnel reports a smaller one by itself, but a datagram is lost for that.
+PEER_MTU = 1230
+TCP = "tcp"
+UDP = "udp"
 NAME = r"\w[\w.-]{0,252}"
 BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 NUMBER = r"(?:6553[0-5]|655[0-2]\d|65[0-4]\d\d|6[0-4]\d{3}|[1-5]?\d{1,4})"
@@ -49,17 +53,37 @@ WORDS = {
     "names": rf"{NAME}(,{NAME})*",
     "in": rf"{NAME}(,{NAME})*",
     "fixed": rf"{NAME},{BYTE}(\.{BYTE}){{3}}",
+    "port": rf"({TCP}|{UDP}),{NUMBER},{NUMBER}(,[46])?",
     "udp": rf"{NUMBER},{NUMBER}",
     "mac": r"[0-9a-f]{2}(:[0-9a-f]{2}){5}",
     "dns": "own",
+    "host": NAME,
 }
+
+
+class Port(NamedTuple):
+    """Describes a port that every node forwards. outer: the nodes' port. inner: the container's.
+
+    only: the one version of IP that it is published for, or 0.
+    hides_clients: the container sees the node as each caller, so its own node need not know the way back.
+    """
+
+    protocol: str
+    outer: int
+    inner: int
+    only: int = 0
+    hides_clients: bool = False
+
+    def has_version(self, version: int) -> bool:
+        """Is it published for this version of IP?"""
+        return self.only in (0, version)
 
 
 class Member(NamedTuple):
     """Describes what has an address in a project's networks. service: the name of its service.
 
     names: in all of its networks. networks: each network -> its aliases there. fixed: network -> one more address that leads to it.
-    udp: (the port of every node, its own port). own_dns: it has resolvers of its own for all other names.
+    own_dns: it has resolvers of its own for all other names. host: the node whose programs it calls by `host-gateway`.
     """
 
     kind: str
@@ -68,9 +92,10 @@ class Member(NamedTuple):
     names: tuple[str, ...] = ()
     networks: Mapping[str, tuple[str, ...]] = {}
     fixed: Mapping[str, str] = {}
-    udp: tuple[tuple[int, int], ...] = ()
+    ports: tuple[Port, ...] = ()
     mac: str = ""
     own_dns: bool = False
+    host: str = ""
 
     @property
     def reach(self) -> tuple[tuple[str, ...], bool]:
@@ -102,6 +127,14 @@ class Table(NamedTuple):
     def find_gateway(self, node: str) -> str:
         """Return a node's own address."""
         return f"{self.find_prefix(node)}.1"
+
+    def find_gateway_mac(self, node: str) -> str:
+        """Return the hardware address of a node's bridge."""
+        return f"0a{derive_mac(self.find_gateway(node))[2:]}"
+
+    def is_shut_in(self, member: Member) -> bool:
+        """Is a member only in networks without a route to the outside?"""
+        return bool(member.networks) and member.networks.keys() <= {*self.internal} and member.kind != NODE
 
     def find_address(self, member: Member, node: str) -> str:
         """Return the address at which a node's containers reach a member."""
@@ -216,6 +249,16 @@ def read_table(service: Object) -> Table:
     return Table(subnet, nodes, members, internal)
 
 
+def list_tables(cluster: Cluster) -> dict[str, Table]:
+    """Return the table of each network service that can be read."""
+    found = {}
+    for path, service in cluster.objects.items():
+        with suppress(ConfigError):
+            if has_table(service):
+                found[path] = read_table(service)
+    return found
+
+
 def _parse_member(label: str, text: str) -> Member:
     words: dict[str, list[list[str]]] = {}
     for word in text.split():
@@ -231,6 +274,8 @@ def _parse_member(label: str, text: str) -> Member:
     number = int(read_one("number") or 0)
     if number not in NUMBERS[kind]:
         raise ConfigError(f"{label}: write number={NUMBERS[kind][0]} to number={NUMBERS[kind][-1]}")
+    ports = [Port(protocol, int(outer), int(inner), int("".join(only) or 0)) for protocol, outer, inner, *only in words.get("port", ())]
+    ports += (Port(UDP, int(outer), int(inner), hides_clients=True) for outer, inner in words.get("udp", ()))
     return Member(
         kind,
         number,
@@ -238,9 +283,10 @@ def _parse_member(label: str, text: str) -> Member:
         tuple(name for names in words.get("names", ()) for name in names),
         {network: tuple(aliases) for network, *aliases in words.get("in", ())},
         {network: "".join(address) for network, *address in words.get("fixed", ())},
-        tuple((int(outer), int(inner)) for outer, inner in words.get("udp", ())),
+        tuple(ports),
         read_one("mac"),
         "dns" in words,
+        read_one("host"),
     )
 
 
@@ -259,8 +305,12 @@ def _list_words(member: Member) -> Iterator[str]:
         yield f"names={','.join(member.names)}"
     yield from (f"in={','.join((network, *aliases))}" for network, aliases in member.networks.items())
     yield from (f"fixed={network},{address}" for network, address in member.fixed.items())
-    yield from (f"udp={outer},{inner}" for outer, inner in member.udp)
+    for port in member.ports:
+        numbers = f"{port.outer},{port.inner},{port.only}" if port.only else f"{port.outer},{port.inner}"
+        yield f"udp={numbers}" if port.hides_clients else f"port={port.protocol},{numbers}"
     if member.mac:
         yield f"mac={member.mac}"
     if member.own_dns:
         yield "dns=own"
+    if member.host:
+        yield f"host={member.host}"

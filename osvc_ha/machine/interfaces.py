@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import os
 import socket
 import struct
@@ -21,6 +22,9 @@ ATTRIBUTE = struct.Struct("=HH")
 NAME = 3
 MASTER = 10
 ALIAS = 20
+# SIOCGIFADDR, and its ifreq: the name, the family and port, the address.
+GET_ADDRESS = 0x8915
+ADDRESS_REQUEST = struct.Struct("16s4x4s16x")
 
 
 class Interface(NamedTuple):
@@ -40,6 +44,18 @@ def read_interface(name: str) -> Interface | None:
             return None
         raise ObserveError(f"the network interface {name} cannot be read: {error}") from error
     return Interface(master, os.fsdecode(fields.get(ALIAS, b"").rstrip(b"\0")))
+
+
+def read_address(name: str) -> str:
+    """Return the first IPv4 address of an interface; "" if there is none."""
+    with socket.socket(type=socket.SOCK_DGRAM) as kernel:
+        try:
+            answer = fcntl.ioctl(kernel, GET_ADDRESS, ADDRESS_REQUEST.pack(os.fsencode(name), b""))
+        except OSError as error:
+            if error.errno in (errno.ENODEV, errno.EADDRNOTAVAIL):
+                return ""
+            raise ObserveError(f"the address of {name} cannot be read: {error}") from error
+    return socket.inet_ntoa(ADDRESS_REQUEST.unpack(answer)[1])
 
 
 def _ask_kernel(name: str) -> dict[int, bytes]:

@@ -14,7 +14,7 @@ from osvc_ha.cluster.backup_verdict import schedule_of
 from osvc_ha.cluster.bindings import forbidden
 from osvc_ha.cluster.imported import OFF_SITE
 from osvc_ha.cluster.needed_ports import clashes
-from osvc_ha.cluster.networks import list_needs
+from osvc_ha.cluster.networks import TCP, list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster
 
@@ -237,8 +237,9 @@ def _find_service_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
         cause = f"its files follow seconds behind {databases[0]}, so after a power cut a row there may name a file that is missing"
         yield cause, forecast.spell_edit(path, TOGETHER)
     if "application" in profile.systems:
+        forwarded = {port.outer for member in forecast.members[path] for port in member.ports if port.protocol == TCP}
         for listener in forecast.discovery.listeners:
-            if listener.path == path and listener.bind and all(map(is_loopback, listener.bind)):
+            if listener.path == path and listener.port not in forwarded and listener.bind and all(map(is_loopback, listener.bind)):
                 cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
                 yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
     yield from _find_backup_risks(forecast, path)

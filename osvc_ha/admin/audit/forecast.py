@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from osvc_ha.admin.install.settings import LEAST_VOTES, is_guarded, spell_quorum
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.cluster.bindings import bindings_of
+from osvc_ha.cluster.bindings import beside, bindings_of
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.networks import list_needs
+from osvc_ha.cluster.networks import Member, list_needs, list_tables
 from osvc_ha.cluster.types import Cluster, Object, filled
 
 from .knowledge import Knowledge, find_node_in, map_hosts_to_nodes
@@ -61,6 +61,15 @@ def _make_stop(cause: str, remedy: str) -> Effect:
     return Effect(STOPS, cause=cause, remedy=remedy)
 
 
+def _map_members(cluster: Cluster) -> dict[str, list[Member]]:
+    """Map each service to its containers in its project's network."""
+    found: dict[str, list[Member]] = {path: [] for path in cluster.objects}
+    for network, table in list_tables(cluster).items():
+        for member in table.members.values():
+            found.setdefault(beside(network, member.service), []).append(member)
+    return found
+
+
 class Forecast:
     """Predicts the loss of a node, on top of the nodes that are down now. planned: the node is drained, and not cut off."""
 
@@ -70,6 +79,7 @@ class Forecast:
         self._planned = planned
         self.discovery = discover(cluster)
         self.bindings = {path: bindings_of(service) for path, service in cluster.objects.items()}
+        self.members = _map_members(cluster)
         self.listening = {listener.path for listener in self.discovery.listeners}
         self.ingresses = self._list_services_with("haproxy")
         self._traefiks = self._list_services_with("traefik")
@@ -296,6 +306,9 @@ class Forecast:
                 yield _make_stop(f"it connects to {host}, which is one node", remedy)
             if host in self._named:
                 needed.append(self._named[host])
+        if lost and any(member.host == lost for member in self.members[path]):
+            remedy = "osvc-ha import compose --movable CONTAINER --yes  # once every node has those programs"
+            yield _make_stop(f"it calls programs of {lost} by host-gateway", remedy)
         for other in needed:
             yield self._predict_need(other, lost)
         if lost and profile.names and all(find_node_in(name, self.cluster) == lost for name in profile.names):

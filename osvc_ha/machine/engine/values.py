@@ -17,10 +17,11 @@ PODMAN = "podman"
 
 
 class Address(NamedTuple):
-    """Holds a container's IPv4 address in one network."""
+    """Holds a container's IPv4 address in one network, and its hardware address there."""
 
     ip: str
     prefix_length: int
+    mac: str = ""
 
     def __str__(self) -> str:
         """Return it as ``10.0.0.2/24``."""
@@ -163,7 +164,8 @@ def parse_inspection(text: str) -> ContainerDetails | None:
 
 
 def _parse_addresses(networks: Mapping[str, Any]) -> dict[str, Address]:
-    return {name: Address(own["IPAddress"], own["IPPrefixLen"]) for name, own in networks.items() if own.get("IPAddress")}
+    joined = {name: own for name, own in networks.items() if own.get("IPAddress")}
+    return {name: Address(own["IPAddress"], own["IPPrefixLen"], own.get("MacAddress", "")) for name, own in joined.items()}
 
 
 def _parse_ports(ports: Mapping[str, Any]) -> Iterator[Published]:

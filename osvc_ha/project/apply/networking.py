@@ -11,7 +11,7 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.imported import DIGEST
-from osvc_ha.cluster.networks import PORT, read_table
+from osvc_ha.cluster.networks import PORT, UDP, list_tables, read_table
 from osvc_ha.cluster.types import Object, Sections
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.sdk import Docker
@@ -19,7 +19,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.project.translate.network import Network, list_tables
+from osvc_ha.project.translate.network import Network
 
 from .deploying import Deployment
 from .pausing import start_frozen
@@ -47,7 +47,7 @@ def find_lacking_packages(orders: Orders, node: str) -> list[str]:
 def _examine_node(network: Network, orders: Orders, node: str) -> list[str]:
     found = find_lacking_packages(orders, node)
     peer = orders.reach(node)
-    ports = [outer for member in network.table.members.values() for outer, _ in member.udp]
+    ports = [port.outer for member in network.table.members.values() for port in member.ports if port.protocol == UDP]
     if ports:
         for port in peer.ask(list_taken_udp_ports, ports, is_home=peer.is_local):
             found.append(f"{node}: a program has the UDP port {port}, which the project would take there; end it, or publish another port")

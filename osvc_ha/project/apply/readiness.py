@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -23,6 +24,8 @@ LISTEN = "0A"
 ESTABLISHED = "01"
 # Docker's resolver listens in each container, at 127.0.0.11.
 RESOLVER = "0B00007F"
+# 127.0.0.0/8, also inside of IPv6, and ::1.
+LOOPBACK = re.compile("(0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000")
 LAST_LINES = 5
 # The mark of our questions, which no diversion applies to.
 PROBE = 0x10000000
@@ -56,6 +59,12 @@ def list_ports(container: ContainerDetails | None, host: Host) -> list[str]:
     if container is None or container.pid is None or container.network_mode == "host":
         return []
     return [port for address, port, state in _list_sockets(container.pid, host) if state == LISTEN and address != RESOLVER]
+
+
+def takes_connections(container: ContainerDetails, host: Host) -> bool:
+    """Does a container listen on a port that others can reach?"""
+    sockets = _list_sockets(container.pid, host) if container.pid else ()
+    return any(state == LISTEN and not LOOPBACK.fullmatch(address) for address, _, state in sockets)
 
 
 def has_clients(container: ContainerDetails | None, host: Host) -> bool:

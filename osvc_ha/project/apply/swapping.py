@@ -23,6 +23,7 @@ from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.cluster.projects import read_namespace
+from osvc_ha.cluster.published import list_arriving_rules, list_open_ports, list_own_rules
 from osvc_ha.machine.engine.client import Engine
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.values import Address, ContainerDetails
@@ -35,7 +36,7 @@ from osvc_ha.project.containers import Container, list_containers
 from osvc_ha.project.plan.pinning import read_label
 from osvc_ha.project.plan.swaps import is_proxy
 
-from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports
+from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports, takes_connections
 
 # Traefik ignores this sign in a name, and so takes both containers for servers of one service.
 TWIN = "_"
@@ -46,8 +47,8 @@ NOTICE_SECONDS = 2.5
 DRAIN_SECONDS = 3.0
 PATIENCE = 120.0
 DIVERSION = """table ip {table} {{
-  chain enter {{ type nat hook prerouting priority -120; {rules} }}
-  chain own {{ type nat hook output priority -120; {rules} }}
+  chain enter {{ type nat hook prerouting priority -120; {arriving} }}
+  chain own {{ type nat hook output priority -120; {own} }}
 }}
 """
 
@@ -154,7 +155,8 @@ class Swap:
         (container,) = self._containers
         old = self._old[container.name]
         twin = self._name_twin(container)
-        if not old or not old.is_running:
+        # Two workers would do each task twice, and nobody waits for one.
+        if not old or not old.is_running or not takes_connections(old, self._host):
             return self.replace_in_place()
         spare, options = self._choose_address(container, old)
         published = [(port.outer, port.inner) for port in old.wanted_ports if port.protocol == "tcp"]
@@ -165,7 +167,7 @@ class Swap:
                 self._await_traefik(old)
                 at_node = "ip daddr != 127.0.0.0/8 fib daddr type local"
                 ports = (f"{at_node} tcp dport {outer} dnat to {spare}:{inner}" for outer, inner in published)
-                self._divert([_spell_diversion(_read_address(old).ip, spare), *ports])
+                self._divert([_spell_diversion(_read_address(old).ip, spare), *ports], *self._list_visitors_rules(old, spare))
                 self._drain(container)
                 self.replace_in_place(is_tried=True)
                 self._divert([_spell_diversion(spare, _read_address(self._inspect(container)).ip)])
@@ -281,12 +283,28 @@ class Swap:
         finally:
             self._divert(())
 
-    def _divert(self, rules: Sequence[str]) -> None:
-        """Replace the rules in one transaction. A connection keeps the way that it has begun with."""
+    def _list_visitors_rules(self, old: ContainerDetails, spare: str) -> tuple[list[str], list[str]]:
+        """The kernel translates a connection only once, so this node's published ports have to lead to the twin directly."""
+        if not (network := find_network(self._service)):
+            return [], []
+        table = read_table(self._cluster.object(network))
+        ports = list_open_ports(network, table, self._cluster).get(_read_address(old).ip, ())
+        return list(list_arriving_rules(ports, spare, table.resolver)), list(list_own_rules(ports, spare, table.resolver))
+
+    def _divert(self, rules: Sequence[str], arriving: Sequence[str] = (), own: Sequence[str] = ()) -> None:
+        """Replace the rules in one transaction. A connection keeps the way that it has begun with.
+
+        arriving, own: more rules, for what comes to the node and for what it sends.
+        """
         text = f"table ip {self._table}\ndelete table ip {self._table}\n"
-        text += DIVERSION.format(table=self._table, rules="".join(f"{rule}; " for rule in rules)) if rules else ""
+        if rules:
+            text += DIVERSION.format(table=self._table, arriving=_join_rules(*rules, *arriving), own=_join_rules(*rules, *own))
         if (done := self._host.run(["nft", "-f", "-"], 20.0, text)).code:
             raise ApplyError(f"nft: {done.words}")
+
+
+def _join_rules(*rules: str) -> str:
+    return "".join(f"{rule}; " for rule in rules)
 
 
 def _spell_diversion(address: str, to: str) -> str:

@@ -16,7 +16,7 @@ from osvc_ha.admin.operations.folders import is_unreplicated
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.labels import ENABLE
-from osvc_ha.cluster.networks import has_table, read_table
+from osvc_ha.cluster.networks import UDP, has_table, read_table
 from osvc_ha.cluster.projects import list_imported, list_members, list_stores, locate_scheduler
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Instance, Object
@@ -352,7 +352,8 @@ class _Planner:
 
 def _has_own_ports(service: Object) -> bool:
     """Has a service ports that Compose may need, although its listeners are closed and the applications' containers are stopped?"""
-    return is_proxy(service.config) or (has_table(service) and any(member.udp for member in read_table(service).members.values()))
+    members = read_table(service).members.values() if has_table(service) else ()
+    return is_proxy(service.config) or any(port.protocol == UDP for member in members for port in member.ports)
 
 
 def _is_unprovisioned(instance: Instance) -> bool:

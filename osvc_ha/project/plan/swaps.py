@@ -33,4 +33,4 @@ def describe_update(service: Object, config: Sections) -> str:
         return "it is stopped and started as a whole" if service.placed() else "it gets its new version"
     if why := find_hindrance(service, replace(service, config=config)):
         return f"the old container stops first, because {why}"
-    return "the new container starts beside the old one"
+    return "the new container starts beside the old one, if that takes connections"

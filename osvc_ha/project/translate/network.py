@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from ipaddress import IPv4Network, ip_network
+from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
 from osvc_ha.cluster import bindings
@@ -19,11 +19,11 @@ from osvc_ha.cluster.networks import (
     PREFIX_LENGTH,
     STORE,
     Member,
+    Port,
     Table,
-    has_table,
+    list_tables,
     name_device,
     parse_subnet,
-    read_table,
     write_table,
 )
 from osvc_ha.cluster.types import Cluster, Sections
@@ -34,7 +34,7 @@ from .groups import NETWORK, Group
 from .own_image import AdoptedStore
 from .project import Choices, Project, digest, make_allowed_name
 from .secrets import hide_secrets, list_secrets
-from .ties import is_forwarded
+from .ties import calls_host, is_forwarded
 
 TEMPLATE = "network"
 # Applications often trust 172.16.0.0/12 as the addresses of their proxy, and Docker's own networks begin after this part of it.
@@ -57,16 +57,6 @@ class Network(NamedTuple):
 def locate_network(choices: Choices) -> str:
     """Return the path of a project's network service."""
     return f"{choices.namespace}/svc/{NETWORK}"
-
-
-def list_tables(cluster: Cluster) -> dict[str, Table]:
-    """Return the table of each network service that can be read."""
-    found = {}
-    for path, service in cluster.objects.items():
-        with suppress(ConfigError):
-            if has_table(service):
-                found[path] = read_table(service)
-    return found
 
 
 def choose_subnet(project: Project, choices: Choices, cluster: Cluster) -> IPv4Network:
@@ -134,7 +124,9 @@ def plan_network(
             number = known.number if known and known.kind == kind else next(spare[kind], None)
             if not number:
                 raise ConfigError(f"services.{container.name}: a project has addresses for {len(NUMBERS[kind])} of its kind; split it")
-            members[container.name] = _describe_member(Member(kind, number, service.rpartition("/")[2]), container, moves, project)
+            host = choices.home if kind == ONE and calls_host(container, choices) else ""
+            member = Member(kind, number, service.rpartition("/")[2], host=host)
+            members[container.name] = _describe_member(member, container, moves, project)
     internal = (_name_network(key, project) for key, fields in project.document.get("networks", {}).items() if fields.get("internal"))
     table = Table(subnet, earlier.nodes, {keys[name]: member for name, member in members.items()}, tuple(internal)).with_nodes(cluster)
     bound = {bindings.PREFIX + store.name + option: value for store in stores for option, value in (("", store.name), (".login", "false"))}
@@ -167,10 +159,15 @@ def _describe_member(member: Member, container: Container, moves: bool, project:
         names=names,
         networks=aliases,
         fixed={network: own["ipv4_address"] for network, own in networks.items() if own.get("ipv4_address")},
-        udp=tuple(dict.fromkeys((int(port["published"]), int(port["target"])) for port in ports)),
+        ports=tuple(dict.fromkeys(map(_describe_port, ports))),
         mac=fields.get("mac_address", "").lower() if member.kind == ONE else "",
         own_dns=bool(fields.get("dns")) and member.kind != NODE,
     )
+
+
+def _describe_port(port: Mapping[str, Any]) -> Port:
+    only = ip_address(port["host_ip"]).version if port.get("host_ip") else 0
+    return Port(port["protocol"], int(port["published"]), int(port["target"]), only)
 
 
 def _keep_names(names: Sequence[str]) -> tuple[str, ...]:

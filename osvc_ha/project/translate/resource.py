@@ -16,6 +16,7 @@ from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
 from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, locate_hosts, name_network
 from osvc_ha.cluster.imported import ENTRYPOINT_WORDS, STOP_FIRST, UPDATE
+from osvc_ha.cluster.networks import TCP, UDP
 from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
 from osvc_ha.cluster.one_shots import RESTING, SCHEDULE, TAGS
 from osvc_ha.cluster.types import Sections, short_name
@@ -27,7 +28,7 @@ from .groups import Group
 from .network import NODE_PREFIX, Network
 from .project import CHANGED, KEPT, REFUSED, Choices, File, Keys, Project, digest
 from .secrets import NAME, Secrets
-from .ties import LOOPBACK, is_balanced, is_forwarded, is_single
+from .ties import LOOPBACK, is_forwarded, is_single
 
 # Keys with an option of `docker run` that takes their value, or each of their values. Without a colon the option has the key's name.
 OPTIONS = """
@@ -201,6 +202,9 @@ class Resource:
     def _carry_hosts(self) -> None:
         extra = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()]
         private = any(self._secrets.is_filled_in(address) or self._secrets.may_be_in(name) for name, address in extra)
+        member = self._draft.network.members.get(self._container.name)
+        if member and member.host and extra and self._draft.group.moves:
+            self._keys.note("extra_hosts", KEPT, f"`host-gateway` leads to {member.host} from every node")
         for name, address in extra:
             self._add_option("add-host", f"{name}:{address}", "extra_hosts" if private else "", private)
 
@@ -210,14 +214,19 @@ class Resource:
             port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
             address = port["host_ip"]
             outer = port["published"]
-            if moves and is_forwarded(port):
-                keys.note("published", CHANGED, "every node forwards it over IPv4; the container sees no client's address")
+            if moves and is_forwarded(port) and port["protocol"] == UDP:
+                keys.note("published", CHANGED, "every node forwards it, over IPv4")
                 continue
-            if moves and is_balanced(port):
-                outer = self._add_listener(outer, "", keys)
-            elif moves and address in LOOPBACK and port["protocol"] == "tcp" and is_single(port):
-                outer = self._add_listener(outer, address, keys)
+            if moves and is_forwarded(port):
+                # The kernel forwards no call to loopback. That listener also keeps other programs from the port, as Docker's proxy did.
+                outer = self._add_listener(outer, LOOPBACK[0])
+                keys.note("published", KEPT, "every node forwards it")
+            elif moves and address in LOOPBACK and port["protocol"] == TCP and is_single(port):
+                outer = self._add_listener(outer, address)
                 address = ""
+                # Under Compose no container reaches such a port.
+                self._draft.env[CONTAINERS] = BOUND
+                keys.note("published", CHANGED, f"every node listens there, and forwards to {outer}, which only the nodes reach")
                 keys.note("host_ip", KEPT, "every node serves it on its loopback, so a proxy in front of it has to run on every node")
             elif moves and address in LOOPBACK:
                 keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
@@ -227,18 +236,14 @@ class Resource:
             if not any(word == f"--publish={value}" for word, _ in self._arguments):
                 self._add_option("publish", value)
 
-    def _add_listener(self, port: str, loopback: str, keys: Keys) -> int:
-        """Give every node a listener, and return the port to which it forwards."""
+    def _add_listener(self, port: str, loopback: str) -> int:
+        """Give every node a listener on loopback, and return the port to which it forwards."""
         env = self._draft.env
         label = f"osvc.l4.port{port}"
         outer = self._draft.node_port(int(port))
         env.update({"osvc.l4.enable": "true", f"{label}.port": str(port), f"{label}.target_port": str(outer)})
         env[NODES_ONLY] = f"{env.get(NODES_ONLY, '')} {outer}".strip()
-        if loopback:
-            # Under Compose no container reaches such a port.
-            env.update({f"{label}.bind": f"{env.get(f'{label}.bind', '')} {loopback}".strip(), CONTAINERS: BOUND})
-        how = f"every node listens there, and forwards to {outer}, which only the nodes reach"
-        keys.note("published", CHANGED, f"{how}; the container sees no client's address")
+        env[f"{label}.bind"] = " ".join(dict.fromkeys((*env.get(f"{label}.bind", "").split(), loopback)))
         return outer
 
     def _carry_variables(self) -> None:

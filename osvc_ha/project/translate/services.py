@@ -16,7 +16,7 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, op
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
-from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, Table, find_network
+from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, UDP, Table, find_network, list_tables
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
@@ -24,7 +24,7 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from .containers import SYSTEM, Container, is_within
 from .earlier_imports import STEPS
 from .groups import NETWORK, Group, choose_containers, find_connected, form_groups
-from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
+from .network import NODE_PREFIX, Network, choose_subnet, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
 from .own_image import AdoptedStore, choose_adopted
 from .placement import find_databases, note_unseen_folders, place_group
@@ -91,6 +91,8 @@ class Import(NamedTuple):
             staying = ", ".join(other.name for other in group.list_needed() if other.pinned)
             if staying and not group.pinned:
                 fate = f"{'moves' if group.moves else fate}, but does not work without {staying} on {self.choices.home}"
+            if group.moves and any(self.network.members[one.name].host for one in group.containers if one.name in self.network.members):
+                fate += f", and calls programs of {self.choices.home}, which do not move"
             files = f", with its files by {group.way}" if group.way else ""
             if group.way and group.chosen:
                 files += f", because {group.chosen}"
@@ -364,17 +366,19 @@ def deployed(project: Project, choices: Choices, cluster: Cluster) -> dict[str, 
 
 
 def _refuse_network(network: Network, cluster: Cluster) -> None:
-    ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
-    for port in sorted(ports):
-        if PORT <= port <= PORT + MOST_NODES:
-            raise UnsafePlan(f"the tunnels between the nodes have the UDP port {port}; publish another port")
+    ports = {(port.protocol, port.outer) for member in network.table.members.values() for port in member.ports}
+    for protocol, outer in sorted(ports):
+        if protocol == UDP and PORT <= outer <= PORT + MOST_NODES:
+            raise UnsafePlan(f"the tunnels between the nodes have the UDP port {outer}; publish another port")
     for path, table in list_tables(cluster).items():
         running = [other for other, service in cluster.objects.items() if find_network(service) == path and service.placed()]
         if path == network.path and table.subnet != network.table.subnet and running:
             raise UnsafePlan(f"{path} has the subnet {table.subnet}, and containers use it; stop {', '.join(running)} first")
-        taken = [outer for member in table.members.values() for outer, _ in member.udp if outer in ports]
+        taken = [port for member in table.members.values() for port in member.ports if (port.protocol, port.outer) in ports]
         if taken and path != network.path:
-            raise UnsafePlan(f"{path} forwards the UDP port {taken[0]} on every node already; publish another port")
+            raise UnsafePlan(
+                f"{path} forwards the {taken[0].protocol.upper()} port {taken[0].outer} on every node already; publish another port"
+            )
 
 
 def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[tuple[str, str]]:

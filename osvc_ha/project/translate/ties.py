@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from osvc_ha.admin.operations.folders import AUTO
+from osvc_ha.cluster.networks import TCP, UDP
 
 from .containers import MACHINE, SYSTEM, TIME, Container, Mount, is_within
 from .project import Choices, Project
@@ -19,6 +20,8 @@ AGENT_IMAGE = re.compile(
     r"(?:.*/)?((?:node|process|smartctl)[-_]exporter|cadvisor|promtail|alloy|fluent-bit|filebeat|metricbeat|telegraf|netdata|beszel-agent"
     r"|(?:docker-)?socket-proxy|logspout|portainer/agent|timberio/vector)(?:[:@]|\Z)"
 )
+# Docker's word for its node, and the address that this word mostly has.
+HOST = re.compile(r"[=:]host-gateway\Z|(?<![\d.])172\.17\.0\.1(?![\d/])")
 OTHER_MOUNT = "mount a folder of the project in its place"
 
 
@@ -34,14 +37,15 @@ def is_single(port: Mapping[str, object]) -> bool:
     return str(port.get("published")).lstrip("0").isdecimal()
 
 
-def is_balanced(port: Mapping[str, object]) -> bool:
-    """Can a listener on every node stand in for this entry of `ports`?"""
-    return port.get("protocol") == "tcp" and port.get("host_ip", "") in EVERYWHERE and is_single(port)
-
-
 def is_forwarded(port: Mapping[str, object]) -> bool:
     """Can a rule on every node stand in for this entry of `ports`?"""
-    return port.get("protocol") == "udp" and port.get("host_ip", "") in EVERYWHERE and is_single(port)
+    return port.get("protocol") in (TCP, UDP) and port.get("host_ip", "") in EVERYWHERE and is_single(port)
+
+
+def calls_host(container: Container, choices: Choices) -> bool:
+    """Does a container call programs that only the importing node is known to have?"""
+    texts = (*(container.fields.get("extra_hosts") or ()), *container.variables.values(), *container.words)
+    return not container.everywhere and container.name not in choices.movable and any(map(HOST.search, texts))
 
 
 def list_ties(container: Container, project: Project, choices: Choices) -> list[Tie]:
@@ -79,7 +83,7 @@ def _find_ties(container: Container, project: Project) -> Iterator[Tie]:
         if port.get("host_ip") in LOOPBACK or not port.get("published"):
             continue
         published = f"publishes {port['published']}/{port['protocol']}"
-        if not (is_balanced(port) or is_forwarded(port)):
+        if not is_forwarded(port):
             yield Tie(f"{published} as a range or on one address", "publish a single port on all addresses")
     for mount in container.mounts:
         if mount.writable and mount.source in container.apart:

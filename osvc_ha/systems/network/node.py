@@ -8,12 +8,14 @@ from __future__ import annotations
 import json
 import logging
 import math
+import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.cluster.networks import ONE, find_network, has_table, name_device, read_table
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster, Object
@@ -24,7 +26,8 @@ from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
-from osvc_ha.systems.network.config import DETOURS, STARTED, UNREACHED
+from osvc_ha.systems.network.config import ADDRESSES, DETOURS, STARTED, UNREACHED, Config
+from osvc_ha.systems.network.plan import plan_rules
 
 LOG = logging.getLogger("osvc_ha.network")
 EVERY_SECONDS = 1.0
@@ -43,6 +46,15 @@ def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> di
     return {**(dict.fromkeys(silent, heard[0]) if heard else {}), **kept}
 
 
+def _list_switches(cluster: Cluster) -> dict[str, list[str]]:
+    """Map each network service to its applications whose ports are open."""
+    found: dict[str, list[str]] = {}
+    for service in cluster.objects.values():
+        if service.env.get(ENABLE) == "true" and (network := find_network(service)):
+            found.setdefault(network, []).append(service.path)
+    return found
+
+
 class Keeper:
     """Keeps each started network of this node right."""
 
@@ -57,18 +69,30 @@ class Keeper:
 
     def run(self) -> None:
         """Work until the node process ends."""
-        while not self._hosting.ended.wait(EVERY_SECONDS):
-            # This reading costs nothing, and other tasks keep it recent.
-            cluster = self._hosting.feed.last_settled
-            services = [service for service in cluster.objects.values() if has_table(service)] if cluster else []
-            if cluster and services:
-                self._detours = choose_detours(self._measure_silences(cluster), self._detours)
-                for service in services:
-                    inputs = service.config, service.placed(), cluster.nodes, self._detours, self._hosting.feed.engine.losses
-                    before, due = self._checked.get(service.path, (None, 0.0))
-                    if inputs != before or self._host.monotonic() >= due:
-                        self._checked[service.path] = inputs, self._host.monotonic() + self._try_to_keep(service.path, cluster)
-                    self._find_containers(service, cluster)
+        woken = threading.Event()
+        feed = self._hosting.feed
+        self._hosting.ended.then(woken.set)
+        with feed.waking(woken.set, lambda cluster: (_list_switches(cluster), feed.engine.losses)):
+            while not self._hosting.ended.is_set():
+                woken.clear()
+                # This reading costs nothing, and other tasks keep it recent.
+                if cluster := feed.last_settled:
+                    self._keep_all(cluster)
+                woken.wait(EVERY_SECONDS)
+
+    def _keep_all(self, cluster: Cluster) -> None:
+        services = [service for service in cluster.objects.values() if has_table(service)]
+        if not services:
+            return
+        self._detours = choose_detours(self._measure_silences(cluster), self._detours)
+        shared = cluster.nodes, self._detours, self._hosting.feed.engine.losses
+        switches = _list_switches(cluster)
+        for service in services:
+            inputs = service.config, service.placed(), switches.get(service.path), shared
+            before, due = self._checked.get(service.path, (None, 0.0))
+            if inputs != before or self._host.monotonic() >= due:
+                self._checked[service.path] = inputs, self._host.monotonic() + self._try_to_keep(service.path, cluster)
+            self._find_containers(service, cluster)
 
     def _find_containers(self, service: Object, cluster: Cluster) -> None:
         """While a node was away, a bridge may have missed a move, or have learned of a second container with the same address."""
@@ -105,12 +129,23 @@ class Keeper:
         host = self._host
         with self._hosting.take_turn(path):
             if host.read(config.file(STARTED)) is None:
+                self._follow_ports(config, cluster)
                 return False
             self._write_file(config.file(DETOURS), self._detours)
             reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: LOG.info("%s: %s", path, step.line))
             unreached = find_unreached_nodes(path, cluster)
             self._write_file(config.file(UNREACHED), dict.fromkeys(unreached))
         return not unreached
+
+    def _follow_ports(self, config: Config, cluster: Cluster) -> None:
+        """A stop leaves the rules, so a drained node still serves. But they may not keep a port that Compose needs back."""
+        if self._host.read(config.file(ADDRESSES)) is None:
+            return
+        desired = SYSTEM.desired(config, cluster, Verb.PROVISION)
+        actual = SYSTEM.observe(config, cluster, self._host)
+        if desired.table and actual.rules and cluster.local in actual.addresses:
+            for step in plan_rules(actual, desired, desired.table):
+                SYSTEM.apply(config, step, self._host)
 
     def _write_file(self, file: Path, content: Mapping[str, object]) -> None:
         if self._host.read(file, lossy=True) != (text := json.dumps(content)):

@@ -14,6 +14,7 @@ from osvc_ha.cluster.bindings import access_of, bindings_of
 from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.networks import MOST_NODES, PORT, PREFIX, STORE, Table, has_table, name_device, name_tunnel, read_table
 from osvc_ha.cluster.node_ports import list_member_ports
+from osvc_ha.cluster.published import list_open_ports
 from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
@@ -54,7 +55,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     stores = {name: Forward(access.store.kind.clients.port, access.store.at) for name, access in accesses.items()}
     closed = list_member_ports(accesses, cluster, of_all=True)
     hosts = tuple(list_member_ports(accesses, cluster).values())
-    return Desired(verb, config, cluster.local, tuple(sorted(cluster.nodes)), table, stores, closed, hosts, mistakes)
+    open_ports = list_open_ports(config.path, table, cluster)
+    return Desired(verb, config, cluster.local, tuple(sorted(cluster.nodes)), table, stores, closed, hosts, mistakes, open_ports)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
@@ -81,11 +83,16 @@ def _connect(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
         closing = render_closing(table, actual.addresses, desired, actual.versions)
         if actual.closing != closing:
             yield Step("close", "tunnels", "the rules that keep other machines out are missing or outdated", context=closing)
-        checksum, text = render_rules(table, actual.addresses, desired)
-        if actual.rules != checksum:
-            yield Step("filter", config.bridge, "the rules of who reaches whom are missing or outdated", payload=text)
+        yield from plan_rules(actual, desired, table)
         if actual.gateway != table.find_gateway(desired.local):
             yield Step("connect", config.network, "the engine's network is missing or has other addresses", context=desired)
+
+
+def plan_rules(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
+    """Yield the step for the rules of nftables, unless they are right."""
+    checksum, text = render_rules(table, actual, desired)
+    if actual.rules != checksum:
+        yield Step("filter", desired.config.bridge, "the rules of who reaches whom are missing or outdated", payload=text)
 
 
 def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
@@ -93,8 +100,11 @@ def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
     cable = name_device(desired.config.path, CABLE)
     if actual.files.get(ADDRESSES) != (text := json.dumps(actual.addresses, sort_keys=True)):
         yield Step("note", ADDRESSES, "the nodes' addresses have changed", payload=text)
-    if missing := [rule for rule in list_accepted(desired) if rule not in actual.accepted]:
-        yield Step("accept", "iptables", "the node's firewall may drop the project's packets", payload=json.dumps(missing))
+    accepted = list_accepted(desired)
+    if {*accepted} != {*actual.accepted}:
+        yield Step("accept", "iptables", "the node's firewall may drop the project's packets", payload=json.dumps(accepted))
+    if not actual.is_tracked:
+        yield Step("track", config.bridge, "the answers to other nodes' visitors would not find their way back", context=desired)
     tunnels = _list_tunnels(actual, desired, table)
     for device in sorted(actual.devices.keys() - {*tunnels, cable}):
         yield Step("unplug", device, "its node has left the cluster")
@@ -106,7 +116,7 @@ def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
         # That step ends the servers, so they are planned afterwards.
         yield Step("plug", cable, "the addresses of the resolver and of the stores are missing", context=desired)
         return
-    servers = render_servers(table, desired)
+    servers = render_servers(table, desired, 6 in actual.versions)
     yield from (Step("end", name, "no member needs it any more") for name in sorted(actual.servers.keys() - servers.keys()))
     for name, files in servers.items():
         checksum = _sum_files(files)
@@ -161,10 +171,10 @@ def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
 def _list_dropped_ports(actual: Actual, desired: Desired) -> Iterator[str]:
     """The network is older than Docker's change of its firewall backend. Docker cannot change a network's options."""
     members = desired.table.members.values() if desired.table and actual.drops_unpublished else ()
-    ports = " ".join(str(outer) for member in members for outer, _ in member.udp)
+    ports = " ".join(f"{port.outer}/{port.protocol}" for member in members for port in member.ports)
     if ports:
         remedy = f"move the project's containers off this node, and run `docker network rm {desired.config.network}`"
-        yield f"Docker's firewall backend nftables drops what is sent to UDP port {ports}; {remedy}"
+        yield f"Docker's firewall backend nftables drops what is sent to port {ports}; {remedy}"
 
 
 def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:

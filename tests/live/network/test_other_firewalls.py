@@ -37,6 +37,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import chains
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
+from osvc_ha.systems.network.state import Actual
 from osvc_ha.systems.network.state.rules import render_closing, render_rules
 service = Object("{PATH}", ("n1",), {{}}, config={{"env": {{"osvc.net.subnet": "172.16.32.0/20", "osvc.net.member.web": "number=2"}}}})
 cluster = Cluster("id", "lab", "n1", {{"n1": Node("n1", True), "n2": Node("n2", True)}}, {{service.path: service}})
@@ -45,7 +46,7 @@ addresses = dict(zip(cluster.nodes, sys.argv[1:]))
 closing = render_closing(desired.table, addresses, desired, chains.list_versions())
 chains.write_chains({{"{BRIDGE}": closing}}, Host())
 assert chains.read_rules("{BRIDGE}", Host()) == closing
-print(render_rules(desired.table, addresses, desired)[1])
+print(render_rules(desired.table, Actual(addresses=addresses), desired)[1])
 """
 
 
@@ -63,7 +64,7 @@ def test_a_container_reaches_the_mongodb_member_of_its_own_node_past_a_dropping_
     """That is ufw's default. No other port of the node opens."""
     mongodb = Restriction("id", "shop/svc/db", [27017], [])
     accepted = list_accepted(Desired(Verb.START, SYSTEM.parse({"path": PATH}), hosts=(mongodb,)))
-    sh(f"{CONTAINER}; iptables -P INPUT DROP; iptables -N DOCKER-USER")
+    sh(f"{CONTAINER}; iptables -P INPUT DROP; iptables -N DOCKER-USER; iptables -N DOCKER")
     for rule in accepted:
         sh(f"iptables -I {rule}")
     connect = shlex.join(["ip", "netns", "exec", "app", sys.executable, "-Sc", CONNECT])

@@ -139,6 +139,10 @@ class SpannedNodes:
         self.results[name] = imported(read_project([file], (), Host()), chosen, cluster, templates)
         self._write_snapshots()
 
+    def set_value(self, path, key, value):
+        self.results[path.partition("/")[0]].configs[path]["env"][key] = value
+        self._write_snapshots()
+
     def drive(self, verb, name, node):
         return self.attempt(node, f"{OSVC_HA} resource network {verb} --service {name}/svc/network {SNAPSHOT}; echo $?")
 

@@ -13,14 +13,16 @@ from osvc_ha.cluster.networks import has_table
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import chains, firewall
+from osvc_ha.machine.interfaces import read_address
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.network.config import ADDRESSES, DETOURS, STARTED, UNREACHED, Config
 from osvc_ha.systems.network.state import Actual
 
-from . import devices, rules, servers
+from . import devices, rules, servers, tracking
 
 LOCK_SECONDS = 60.0
+ENGINE_BRIDGE = "docker0"
 Do = Callable[[Config, Step, Host], None]
 
 
@@ -45,6 +47,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         closing=rules.read_closing(config, host),
         versions=chains.list_versions(),
         drops_unpublished=rules.drops_unpublished(config, listed, host),
+        is_tracked=tracking.is_tracked(config, host),
+        engine_address=read_address(ENGINE_BRIDGE),
     )
 
 
@@ -78,11 +82,12 @@ def _plug(config: Config, step: Step, host: Host) -> None:
 DO: Mapping[str, Do] = {
     "close": lambda config, step, host: chains.write_chains({config.bridge: step.context}, host),
     "filter": lambda config, step, host: rules.load_rules(config, step.payload, host),
-    "accept": lambda config, step, host: rules.insert_accepted(config, json.loads(step.payload), host),
+    "accept": lambda config, step, host: rules.replace_accepted(config, json.loads(step.payload), host),
     "unfilter": lambda config, step, host: rules.remove_rules(config, host),
     "connect": lambda config, step, host: devices.create_network(config, step.context, host),
     "disconnect": lambda config, step, host: devices.remove_network(config, host),
     "tunnel": lambda config, step, host: devices.make_tunnel(config, step.on, step.context, host),
+    "track": lambda config, step, host: tracking.track_bridge(config, step.context, host),
     "plug": _plug,
     "unplug": lambda config, step, host: devices.remove_device(config, step.on, host),
     "load": servers.load_server,

@@ -101,7 +101,10 @@ def plug_cable(config: Config, desired: Desired, end_servers: Callable[[], None]
     inside = f"address add {prefix}.254/{table.subnet.prefixlen} dev eth0", f"route add local {prefix}.{NUMBERS[STORE][0]}/26 dev lo"
     run_ip(host, "link set lo up", "link set eth0 up", *inside, namespace=name)
     # A bridge without an address of its own takes the lowest one of its ports, and the containers would still send to the last one.
-    own = f"link set {config.bridge} address 0a{mac[2:]}", f"address replace {table.resolver}/32 dev {config.bridge}"
+    own = (
+        f"link set {config.bridge} address {table.find_gateway_mac(desired.local)}",
+        f"address replace {table.resolver}/32 dev {config.bridge}",
+    )
     run_ip(host, *own, f"link set {cable} master {config.bridge} up alias {gateway}")
 
 

@@ -37,7 +37,7 @@ def read_closing(config: Config, host: Host) -> Closing:
 
 
 def drops_unpublished(config: Config, listed: str, host: Host) -> bool:
-    """Does Docker's firewall backend nftables keep our published UDP ports from the containers? It consults no DOCKER-USER."""
+    """Does Docker's firewall backend nftables keep our published ports from the containers? It consults no DOCKER-USER."""
     chain = f"filter-forward-in__{config.bridge}"
     if f"chain {chain} " not in listed:
         return False
@@ -55,19 +55,20 @@ def load_rules(config: Config, text: str, host: Host) -> None:
     _run([config.nft, "-f", "-"], host, text)
 
 
-def insert_accepted(config: Config, rules: Sequence[str], host: Host) -> None:
-    """Put rules before the others of their chains."""
+def replace_accepted(config: Config, rules: Sequence[str], host: Host) -> None:
+    """Put rules before the others of their chains, and remove our other ones."""
     present = read_accepted(config, host)
     for chain, *words in (rule.split() for rule in rules if rule not in present):
         # An engine that manages no firewall has not made its chain.
         host.run([*IPTABLES, "-N", chain], SECONDS)
         _run([*IPTABLES, "-I", chain, *words], host)
+    for rule in (rule for rule in present if rule not in rules):
+        _run([*IPTABLES, "-D", *rule.split()], host)
 
 
 def remove_rules(config: Config, host: Host) -> None:
     """Remove all rules of the network."""
-    for rule in read_accepted(config, host):
-        _run([*IPTABLES, "-D", *rule.split()], host)
+    replace_accepted(config, (), host)
     load_rules(config, render_removal(config.bridge), host)
     chains.write_chains({config.bridge: {}}, host)
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from osvc_ha.cluster.networks import Table
+from osvc_ha.cluster.networks import Port, Table
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network.config import STARTED, Config
@@ -60,6 +60,10 @@ class Actual:
     """The versions of IP that the kernel has."""
     drops_unpublished: bool = False
     """Docker's own table in nftables drops what is sent to a port that Docker has not published."""
+    is_tracked: bool = False
+    """The rules for routed packets also see those that only pass the bridge."""
+    engine_address: str = ""
+    """The address of Docker's first bridge, which `host-gateway` means under Compose."""
 
     @property
     def started(self) -> bool:
@@ -72,7 +76,7 @@ class Desired:
     """Says what OpenSVC wants. table: None without a subnet, and with a wrong label. nodes: those of the cluster, sorted.
 
     stores, closed: by member. closed: the ports of the nodes that only a store's peers may reach.
-    hosts: the restrictions of the closed stores that have the bridge as a guest.
+    hosts: the restrictions of the closed stores that have the bridge as a guest. open_ports: by the address of their container.
     """
 
     verb: Verb
@@ -84,3 +88,4 @@ class Desired:
     closed: Mapping[str, Restriction] = field(default_factory=dict)
     hosts: tuple[Restriction, ...] = ()
     mistakes: tuple[str, ...] = ()
+    open_ports: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)

@@ -11,9 +11,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_network
 
 from osvc_ha.cluster.networks import EVERYWHERE, MOST_NODES, NODE, ONE, PORT, Member, Table
+from osvc_ha.cluster.published import BRIDGES, PROXY_PORT, list_arriving_rules, list_own_rules
 
-from . import Closing, Desired
-from .servers import assign_resolvers, is_shut_in
+from . import Actual, Closing, Desired, visitors
+from .servers import assign_resolvers
 
 FAMILIES = ("bridge", "inet")
 # An empty chain in each table has this name, and then the checksum of the rules.
@@ -35,7 +36,11 @@ def list_accepted(desired: Desired) -> tuple[str, ...]:
         f"INPUT -i {bridge} {translated} --ctorigdstport 53 {mark}",
         # A driver reaches the members on other nodes through FORWARD, and the one on its own node here.
         *(f"INPUT -i {bridge} -p tcp -m tcp --dport {port} {mark}" for port in members),
-        f"DOCKER-USER -o {bridge} -p udp {translated} {mark}",
+        f"INPUT -p tcp -m tcp --dport {PROXY_PORT} {translated} {mark}",
+        # Docker accepts its own published ports here, so the user's rules in DOCKER-USER come first, as under Compose.
+        f"DOCKER -o {bridge} {translated} {mark}",
+        # Docker parts its bridges, and our proxy takes no UDP.
+        *(f"DOCKER-USER -i {name}+ -o {bridge} -p udp {translated} {mark}" for name in BRIDGES),
         f"DOCKER-USER -p udp -m udp --dport {PORT} {translated} {mark}",
     )
 
@@ -69,9 +74,9 @@ def render_removal(bridge: str) -> str:
     return "".join(f"table {family} {bridge}\ndelete table {family} {bridge}\n" for family in FAMILIES)
 
 
-def render_rules(table: Table, addresses: Mapping[str, str], desired: Desired) -> tuple[str, str]:
+def render_rules(table: Table, actual: Actual, desired: Desired) -> tuple[str, str]:
     """Return the checksum of the rules, and the commands that replace them in one transaction."""
-    rules = _Rules(table, addresses, desired)
+    rules = _Rules(table, actual, desired)
     bridge = desired.config.bridge
     tables = {"bridge": rules.list_bridged(), "inet": rules.list_routed()}
     checksum = hashlib.sha256(repr(tables).encode()).hexdigest()[:16]
@@ -94,8 +99,10 @@ def _hook(kind: str, hook: str, priority: int) -> str:
 
 
 class _Rules:
-    def __init__(self, table: Table, addresses: Mapping[str, str], desired: Desired) -> None:
+    def __init__(self, table: Table, actual: Actual, desired: Desired) -> None:
+        addresses = actual.addresses
         self._table = table
+        self._actual = actual
         self._desired = desired
         self._bridge = desired.config.bridge
         self._ip = "ip6" if ":" in addresses[desired.local] else "ip"
@@ -156,18 +163,23 @@ class _Rules:
         bridge = self._bridge
         table = self._table
         names = list(self._list_questions())
-        published = list(self._list_published())
+        desired = self._desired
+        arriving = [rule for address, ports in desired.open_ports.items() for rule in list_arriving_rules(ports, address, table.resolver)]
+        own = [rule for address, ports in desired.open_ports.items() for rule in list_own_rules(ports, address, table.resolver)]
         return {
             "reach": self._list_reach(),
             "enter": [
                 _hook("filter", "prerouting", -150),
                 f"ip daddr {table.resolver} ct state new iifname {bridge} meta l4proto {{ tcp, udp }} th dport != 53 drop",
+                f'ip saddr {table.subnet} iifname != {{ {bridge}, "lo" }} ct state new drop',
                 *self._list_closed(),
+                *visitors.list_return_rules(table, desired),
+                *(visitors.list_ipv6_rules(table, desired) if 6 in self._actual.versions else ()),
             ],
             "translate": [_hook("nat", "prerouting", -110), *names, *self._list_fixed(), *self._list_relays()],
             # After Docker's own, so that a container of Compose keeps its port for as long as it runs.
-            "publish": [_hook("nat", "prerouting", -90), *published],
-            "own": [_hook("nat", "output", -90), *self._list_own_questions(), *published],
+            "publish": [_hook("nat", "prerouting", -90), *arriving, *self._list_hosts()],
+            "own": [_hook("nat", "output", -90), *self._list_own_questions(), *own],
             "forward": [
                 _hook("filter", "forward", -10),
                 f"iifname {bridge} oifname {bridge} ip saddr {table.subnet} ip daddr {table.subnet} goto reach",
@@ -176,8 +188,8 @@ class _Rules:
             ],
             "leave": [
                 _hook("nat", "postrouting", 90),
+                *visitors.list_source_rules(table, desired),
                 # The answer has to come back through this node.
-                *(f"ct status dnat ip daddr {address} udp dport {inner} masquerade" for address, _, inner in self._list_udp()),
                 f"ct status dnat ct original ip daddr {_spell_set(at for one in self._members for at in one.fixed.values())} "
                 f"ip daddr {table.subnet} masquerade",
                 f"ct status dnat {ip} daddr {nodes} udp dport {PORT} masquerade",
@@ -210,13 +222,16 @@ class _Rules:
                 port = find_relay_port(node, self._desired)
                 yield f"{self._ip} saddr {self._nodes} fib daddr type local udp dport {port} dnat {self._ip} to {target}:{PORT}"
 
-    def _list_udp(self) -> Iterator[tuple[str, int, int]]:
-        for member in (member for member in self._members if member.kind == ONE):
-            yield from ((self._table.find_address(member, ""), outer, inner) for outer, inner in member.udp)
-
-    def _list_published(self) -> Iterator[str]:
-        others = f"ip daddr != {{ 127.0.0.0/8, {self._table.resolver} }}"
-        yield from (f"{others} fib daddr type local udp dport {outer} dnat ip to {at}:{inner}" for at, outer, inner in self._list_udp())
+    def _list_hosts(self) -> Iterator[str]:
+        """A container calls the gateway of its own node, where the published ports are. All else is on the node that it has come from."""
+        table = self._table
+        local = self._desired.local
+        engine = self._actual.engine_address
+        called = _spell_set(filter(None, (table.find_gateway(local), engine)))
+        for member in (member for member in self._members if member.host in table.nodes):
+            target = engine if member.host == local else table.find_gateway(member.host)
+            if target:
+                yield f"iifname {self._bridge} ip saddr {self._spell([member])} ip daddr {called} dnat ip to {target}"
 
     def _spell_members_of(self, store: str) -> str:
         return f"{self._ip} daddr {self._nodes} tcp dport {_spell_set(self._desired.closed[store].ports)}"
@@ -230,5 +245,5 @@ class _Rules:
     def _list_shut_in(self) -> Iterator[str]:
         """MongoDB's drivers connect to the members, which are outside."""
         yield from (f"iifname {self._bridge} {self._spell_members_of(store)} accept" for store in self._desired.closed)
-        shut_in = (member for member in self._members if is_shut_in(member, self._table))
+        shut_in = (member for member in self._members if self._table.is_shut_in(member))
         yield f"iifname {self._bridge} oifname != {self._bridge} ip saddr {self._spell(shut_in)} drop"

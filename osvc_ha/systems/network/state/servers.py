@@ -1,4 +1,4 @@
-"""The files of the resolvers and of the stores' proxy. Pure.
+"""The files of the resolvers and of the proxy, which serves the stores' addresses and some callers of published ports. Pure.
 
 A name may mean different containers in different networks, and dnsmasq gives all its clients the same answers. So the members that are in
 the same networks share one resolver, and the rules lead each member's questions to that one.
@@ -10,10 +10,11 @@ import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from osvc_ha.cluster.networks import NODE, STORE, Member, Table
+from osvc_ha.cluster.networks import STORE, Member, Table
 from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
 
 from . import Desired
+from .visitors import render_frontends
 
 # Above the ports of outgoing connections.
 PORTS = range(61000, 65000)
@@ -53,16 +54,11 @@ class View(NamedTuple):
     forwards: bool
 
 
-def is_shut_in(member: Member, table: Table) -> bool:
-    """Is it only in networks without a route to the outside?"""
-    return bool(member.networks) and member.networks.keys() <= {*table.internal} and member.kind != NODE
-
-
 def assign_resolvers(table: Table) -> dict[int, tuple[View, list[Member]]]:
     """Map the port of each resolver to its view and its clients. A view keeps its port while others come and go."""
     clients: dict[View, list[Member]] = {}
     for member in (member for member in table.members.values() if member.kind != STORE):
-        clients.setdefault(View(tuple(sorted(member.networks)), not member.own_dns and not is_shut_in(member, table)), []).append(member)
+        clients.setdefault(View(tuple(sorted(member.networks)), not member.own_dns and not table.is_shut_in(member)), []).append(member)
     found: dict[int, tuple[View, list[Member]]] = {}
     for view in sorted(clients):
         first = int.from_bytes(hashlib.sha256(repr(tuple(view)).encode()).digest()[:4], "big")
@@ -71,11 +67,12 @@ def assign_resolvers(table: Table) -> dict[int, tuple[View, list[Member]]]:
     return found
 
 
-def render_servers(table: Table, desired: Desired) -> dict[str, dict[str, str]]:
+def render_servers(table: Table, desired: Desired, has_ipv6: bool) -> dict[str, dict[str, str]]:
     """Map each server to its files."""
     found = {f"dns{port}": _render_resolver(port, view, table, desired) for port, (view, _) in assign_resolvers(table).items()}
-    if desired.stores:
-        found[PROXY] = {PROXY + CONF: PROXY_HEAD + "".join(_list_listeners(table, desired))}
+    sections = "".join(_list_listeners(table, desired)) + render_frontends(table, has_ipv6)
+    if sections:
+        found[PROXY] = {PROXY + CONF: PROXY_HEAD + sections}
     return found
 
 

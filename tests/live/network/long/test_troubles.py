@@ -134,7 +134,7 @@ def test_only_the_nodes_reach_a_tunnel(shop):
         agent = shop.find_address("shop", "agent", "n3")
         outside = f"ip route replace {agent} via {target[0]}; curl -s --noproxy '*' --connect-timeout 1 {agent}"
         assert Host().run(shop.machines.outside(["sh", "-c", outside])).out == ""
-        assert shop.sh("n3", f"curl -s --noproxy '*' {agent}") == "agent"
+        assert shop.sh("n3", f"curl -s --noproxy '*' {agent}") == shop.ask("shop", "agent", "127.0.0.1") != ""
     finally:
         shop.sh("n3", f"iptables-restore </root/engine && nft -f /root/ours; kill -CONT {node_process}")
 

@@ -9,7 +9,7 @@ from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
 from osvc_ha.admin.audit.profiles import read_profile
-from osvc_ha.cluster.networks import read_table
+from osvc_ha.cluster.networks import Port, read_table
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.translate.network import choose_subnet
 from osvc_ha.project.translate.services import refuse_deploy
@@ -131,7 +131,8 @@ def test_published_ports_are_served_by_every_node():
     result = span({"game": port(27015, "udp"), "admin": port(9000, host_ip="127.0.0.1"), "range": port("7000-7010")})
     env = result.configs["shop/svc/admin"]["env"]
     assert (env["osvc.l4.port9000.bind"], env["osvc.nodes_only.containers"]) == ("127.0.0.1", "bound")
-    assert result.network.members["game"].udp == ((27015, 80),) and "--publish" not in section(result, "game")["run_args"]
+    assert result.network.members["game"].ports == (Port("udp", 27015, 80),)
+    assert "--publish" not in section(result, "game")["run_args"]
     assert "publish a single port" in fates(result)["range"]
     cluster = cluster_with(result)
     other = result._replace(network=result.network._replace(path="other/svc/network"))

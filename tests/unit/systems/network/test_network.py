@@ -121,4 +121,4 @@ def test_dockers_backend_nftables_leaves_the_ports_of_a_new_network_to_us(info, 
 
     devices.create_network(desired.config, desired, Answering(answer))
     assert lines[-1].startswith("docker network create") and ("gateway_mode_ipv4=nat-unprotected" in lines[-1]) == is_unprotected
-    assert ("UDP port 7007" in "".join(SYSTEM.reporting.notes(Actual(drops_unpublished=is_unprotected), desired))) == is_unprotected
+    assert ("port 7007/udp" in "".join(SYSTEM.reporting.notes(Actual(drops_unpublished=is_unprotected), desired))) == is_unprotected

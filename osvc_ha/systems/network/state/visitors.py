@@ -1,0 +1,99 @@
+"""The way of visitors to a published port, and back. Pure. cluster/published.py has the rules that forward them.
+
+A container answers to the gateway of its own node, but the answer has to leave through the node that the visitor has called. So the
+container's node notes which gateway a connection came from, and gives each answer that gateway's hardware address.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import IPv6Address
+
+from osvc_ha.cluster.networks import PEER_MTU, TCP, Table
+from osvc_ha.cluster.published import PROXY_PORT, STAND_INS
+
+from . import Desired
+
+# A connection's mark is this and the number of its node. Tailscale and Kubernetes use other bits.
+MARK = 0x6F000000
+HEADERS = 40
+# With the project's subnet at its end, this is where the proxy listens for IPv6. No interface has that address, so nobody can call it.
+HIDDEN = IPv6Address("fd6f:7376:63::")
+# The first addresses of the range had their own uses.
+FIRST_STAND_IN = 3
+FRONTEND = """
+frontend containers
+    bind {resolver}:{port}
+    use_backend port%[dst_port]
+"""
+# The visitors of one /64 share an address. The proxy calls that address, and the kernel makes it the source.
+IPV6_FRONTEND = """
+frontend ipv6
+    bind [{hidden}]:{port} transparent
+    maxconn 4000
+    use_backend port%[dst_port] if {{ src ::1 }}
+    default_backend stand_in
+
+backend stand_in
+    tcp-request content set-dst src,ipmask(32,64),crc32,mod({count}),add({first})
+    server kernel 0.0.0.0
+"""
+
+
+def list_return_rules(table: Table, desired: Desired) -> list[str]:
+    """Return the rules that send each answer back through the node that its request came through."""
+    macs = {MARK + number: table.find_gateway_mac(node) for number, node in enumerate(table.nodes, 1) if node != desired.local}
+    if not macs:
+        return []
+    on_bridge = f"iifname {desired.config.bridge}"
+    marks = ", ".join(f"{mac} : {mark:#x}" for mark, mac in macs.items())
+    gateways = ", ".join(f"{mark:#x} : {mac}" for mark, mac in macs.items())
+    return [
+        # Each packet counts, because a client of UDP keeps its port when it turns to another node.
+        f"{on_bridge} ip saddr != {table.subnet} ct direction original ct mark set ether saddr map {{ {marks} }}",
+        f"{on_bridge} ct direction reply ether daddr set ct mark map {{ {gateways} }}",
+        f"{on_bridge} tcp flags syn ct mark {min(macs):#x}-{max(macs):#x} tcp option maxseg size set {PEER_MTU - HEADERS}",
+    ]
+
+
+def list_ipv6_rules(table: Table, desired: Desired) -> Iterator[str]:
+    """Yield the rules that hand visitors by IPv6 to the proxy. Their packets keep their port, so the node's firewall judges that one."""
+    for ports in desired.open_ports.values():
+        for port in (port for port in ports if port.protocol == TCP and port.has_version(6)):
+            yield f"meta nfproto ipv6 tcp dport {port.outer} fib daddr type local tproxy ip6 to [{_find_hidden(table)}]:{PROXY_PORT}"
+
+
+def list_source_rules(table: Table, desired: Desired) -> Iterator[str]:
+    """Yield the rules for the callers that a container does not see as they are."""
+    yield f"ct status dnat ct original ip daddr {STAND_INS} oifname {desired.config.bridge} snat ip to ct original ip daddr"
+    for address, ports in desired.open_ports.items():
+        for port in (port for port in ports if port.protocol != TCP):
+            # A peer would get its answer from the container itself, and not from the address that it has called.
+            callers = "" if port.hides_clients else f"ip saddr {table.subnet} "
+            yield f"ct status dnat {callers}ct original ip daddr != {table.subnet} ip daddr {address} udp dport {port.inner} masquerade"
+
+
+def has_tcp_ports(table: Table) -> bool:
+    """Does the proxy have to serve published ports?"""
+    return any(port.protocol == TCP for member in table.members.values() for port in member.ports)
+
+
+def render_frontends(table: Table, has_ipv6: bool) -> str:
+    """Return the proxy's sections for the published ports. It has the closed ones too, to which no rule leads."""
+    if not has_tcp_ports(table):
+        return ""
+    text = FRONTEND.format(resolver=table.resolver, port=PROXY_PORT)
+    if has_ipv6:
+        count = STAND_INS.num_addresses - FIRST_STAND_IN - 1
+        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=count, first=int(STAND_INS[FIRST_STAND_IN]))
+    targets = {
+        port.outer: f"{table.find_address(member, table.nodes[0])}:{port.inner}"
+        for member in table.members.values()
+        for port in member.ports
+        if port.protocol == TCP
+    }
+    return text + "".join(f"\nbackend port{outer}\n    server container {target}\n" for outer, target in targets.items())
+
+
+def _find_hidden(table: Table) -> IPv6Address:
+    return HIDDEN + int(table.subnet.network_address)
