@@ -31,6 +31,11 @@ def set_keywords(path: str, values: Sequence[str], agent: str, host: Host, secon
         run_om(list_words(agent, "service_set", *values, path=path), host, seconds)
 
 
+def set_node_label(name: str, value: str, agent: str, host: Host) -> None:
+    """Change a label of this node."""
+    run_om(list_words(agent, "node_set", f"labels.{name}={value}"), host, ORDER_SECONDS)
+
+
 def order_switch(path: str, to: str, host: Host) -> str | None:
     """Order a service's move to a node, and do not wait for it. Return why the agent refuses; None if it has the order."""
     done = attempt_om((short(path), "switch", "--to", to), host, ORDER_SECONDS)

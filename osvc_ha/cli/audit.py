@@ -14,10 +14,12 @@ from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.gather import find_lacking_here, find_refusing, gather, list_needs_on, measure_memory
 from osvc_ha.admin.audit.knowledge import Knowledge
 from osvc_ha.admin.audit.page import render_page
+from osvc_ha.cluster.site_names import read_names
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Peer, answerable
+from osvc_ha.machine.resolving import resolve_names
 from osvc_ha.machine.ssh import split_via
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError, UnsafePlan
 from osvc_ha.plugins.terminal import options, shape, targets
@@ -90,7 +92,8 @@ def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, hos
     nodes = _examine_nodes(cluster, known, via, seconds, host)
     lacks = {node: found.lacks for node, found in nodes.items()}
     memory = {node: found.memory for node, found in nodes.items() if found.memory is not None}
-    return known._replace(lacks=lacks, memory=memory, refusing=find_refusing(cluster, host))
+    resolved = resolve_names((name for service in cluster.objects.values() for name in read_names(service)), host)
+    return known._replace(lacks=lacks, memory=memory, refusing=find_refusing(cluster, host), resolved=resolved)
 
 
 def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> dict[str, Present]:

@@ -17,6 +17,7 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import audit, timers
 from osvc_ha.cli.import_folder import one_folder
 from osvc_ha.cli.projects import PATIENCE, show_outcome, show_preview
+from osvc_ha.cluster.site_names import describe_names
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged
@@ -27,7 +28,7 @@ from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.sources import AGENTS, SECOND_NODE, Source
 from osvc_ha.project.ledger.writer import Reader, Writer
 from osvc_ha.project.records import find_generation
-from osvc_ha.project.translate.meaning import list_changes
+from osvc_ha.project.translate.meaning import is_accepted, list_changes
 from osvc_ha.project.translate.project import SPAN, add_safe_choices
 from osvc_ha.project.translate.services import REPORT, Import, imported
 from osvc_ha.project.translate.summary import count_fates, summarise
@@ -58,6 +59,7 @@ command.add_command(one_folder)
 @click.option("--apart", multiple=True, metavar="NAME", help="Keep this container on its node, and let those that share its folders move.")
 @click.option("--everywhere", multiple=True, metavar="NAME", help="Run it on every node. Default: auto, for exporters; or no.")
 @click.option("--movable", multiple=True, metavar="NAME", help="Let it move, and use what its node has. Default: auto; or no.")
+@click.option("--name", multiple=True, metavar="HOST", help="A DNS name of the site, beside those in Traefik's labels; or no.")
 @click.option("--accept", multiple=True, metavar="KEY", help="Accept that this key of Compose changes its meaning.")
 @click.option("--networks", type=click.Choice((SPAN,)), help="Give an earlier import networks that span the nodes: docs/upgrade.md.")
 @click.option("--subnet", help="The project's addresses, such as 172.16.32.0/20. Default: free ones.")
@@ -167,6 +169,7 @@ def _write_folder(source: Source, result: Import, folder: Path, cluster: Cluster
     has_drbd = not cluster and any(group.way not in (None, *folders.SENT) for group in result.groups)
     lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] if has_drbd else []
     lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
+    lines += describe_names(result.network.names, cluster) if cluster else ()
     if form == "text":
         shape.show(form, {}, [*difference, *edited, *lines])
     keys = [entry._asdict() for entry in result.report]
@@ -175,7 +178,7 @@ def _write_folder(source: Source, result: Import, folder: Path, cluster: Cluster
 
 def _advise(result: Import) -> list[str]:
     accepted = result.choices.accept
-    left = [change for change in list_changes(result) if not any(f"{change.key}.".startswith(f"{key}.") for key in accepted)]
+    left = [change for change in list_changes(result) if not is_accepted(change.key, accepted)]
     return [*(f"! needs `--accept {change.key}`: {change.what}" for change in left), "nothing runs differently yet; add --yes to import it"]
 
 

@@ -101,7 +101,7 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     for joined in list_joined(service, cluster.local):
         found = open_engine(config.engine, host).find_container(joined.name)
         if not (found and found.is_running):
-            write_hosts_file(joined, read_table(cluster.object(network)).with_nodes(cluster), cluster.local, host)
+            write_hosts_file(joined, network, cluster, host)
     for name in needs.healthy:
         _await_health(config.engine, name, host)
     refuse_leaving_mounts(service, data_of(needs.service))

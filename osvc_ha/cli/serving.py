@@ -15,6 +15,7 @@ from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
 from osvc_ha.cluster.risks import Examination, find_risks, is_frozen_for_failover, list_warnings
+from osvc_ha.cluster.site_names import follow_addresses, read_names, spell_remedy
 from osvc_ha.cluster.stores import BY_SYSTEM, choose_scheme
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
@@ -68,6 +69,21 @@ def judge(
             if risk and risk not in reasons:
                 reasons.append(risk)
     return states, reasons
+
+
+def judge_names(cluster: Cluster, paths: Collection[str], resolved: Mapping[str, Sequence[str]]) -> Iterator[tuple[str, Reason]]:
+    """Yield a state and a reason for each name of a project that would lose visitors with one node, or loses some now."""
+    for path in sorted(paths):
+        for name in read_names(cluster.object(path)):
+            addresses = resolved.get(name, ())
+            lead = follow_addresses(addresses, cluster)
+            remedy = spell_remedy(name, cluster)
+            if lead.down:
+                yield DEGRADED, Reason(path, "", f"{name} leads to {' and '.join(lead.down)}, which is down", remedy)
+            elif lead.single:
+                yield DEGRADED, Reason(path, "", f"{name} leads only to {lead.single}, so the site would stop with it", remedy)
+            elif lead.strange and sum(":" not in address for address in addresses) == 1:
+                yield SERVING, Reason(path, "", f"{name} has only one address, which may be that of one node", "osvc-ha audit")
 
 
 def _of_next_fault(

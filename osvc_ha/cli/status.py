@@ -22,10 +22,12 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.projects import is_project, list_members, list_projects
-from osvc_ha.cluster.reasons import JUST_STARTED, Reason
+from osvc_ha.cluster.reasons import JUST_STARTED, SERVING, Reason
+from osvc_ha.cluster.site_names import read_names
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
+from osvc_ha.machine.resolving import resolve_names
 from osvc_ha.node.follower.probes import measure_links
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import spoken
@@ -176,6 +178,8 @@ def _page(
     with ThreadPoolExecutor() as pool:
         examining = pool.submit(examine_nodes, cluster, paths, reader, via, host) if live else None
         asking = pool.submit(ask_services, cluster, [path for path in paths if cluster.object(path).placed()], host) if live else None
+        names = [name for path in paths for name in read_names(cluster.object(path))]
+        resolving = pool.submit(resolve_names, names if live else (), host)
         closed = serving.listeners_here(cluster, evaluated, host) if live else {}
         found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
         data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
@@ -187,6 +191,9 @@ def _page(
     broken_links = broken(cluster, links, {**reports, **{node: Report(sees=heard) for node, heard in survey.heard.items()}})
     refusing = {key: closed[key] for key in closed.keys() - for_replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, refusing, answers, survey, broken_links)
+    for state, reason in serving.judge_names(cluster, paths, resolving.result()):
+        states[reason.path] = state if states[reason.path] == SERVING else states[reason.path]
+        reasons.append(reason)
     reported = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
     rows = page.cluster_rows(cluster, *reported)
     for path in paths:

@@ -10,12 +10,14 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import page
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at, show_outcome, show_preview
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace, select_services
+from osvc_ha.cluster.site_names import describe_names, read_names
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.project.apply import importing, renewing, updating
 from osvc_ha.project.apply.changing import Outcome, make_whole_orders, open_change, read_current, run_revision
+from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.drafting import list_deferred
 from osvc_ha.project.apply.versions import MIGRATIONS, find_earlier
 from osvc_ha.project.backup import taking
@@ -69,6 +71,7 @@ def command(
         if not yes:
             lines = [step.line for step in steps] or [f"no container of {service} has changed"]
             lines += list_deferred(deployment)
+            lines += describe_names(_list_new_names(deployment), cluster)
             lines += ["--pull is not done yet, and may change more"] if pull else []
             if is_same and not pull:
                 return shape.show(form, {"messages": lines, "done": False}, lines)
@@ -78,6 +81,12 @@ def command(
             return show_outcome(project, Outcome(importing.describe_no_change(deployment, current), current.number), form)
         with open_change(project, orders) as writer:
             return show_outcome(project, renewing.update_project(source, current, writer, backup, orders), form)
+
+
+def _list_new_names(deployment: Deployment) -> list[str]:
+    network = deployment.result.network
+    known = read_names(deployment.earlier[network.path]) if network.path in deployment.earlier else ()
+    return [name for name in network.names if name not in known]
 
 
 def _select(word: str, cluster: Cluster) -> tuple[str, str]:

@@ -10,6 +10,7 @@ import hashlib
 import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
@@ -102,14 +103,27 @@ class Member(NamedTuple):
         """All that decides whom it reaches, and which names it knows."""
         return tuple(sorted(self.networks)), self.own_dns
 
+    def list_names(self, network: str) -> tuple[str, ...]:
+        """Return its names in one of its networks."""
+        return *self.names, *self.networks[network]
+
 
 class Table(NamedTuple):
-    """Describes the networks of a project. nodes: in the order of their /24. internal: the networks without a route to the outside."""
+    """Describes the networks of a project. nodes: in the order of their /24.
+
+    internal: the networks without a route to the outside. external: those that it shares with each project that names them.
+    """
 
     subnet: IPv4Network
     nodes: tuple[str, ...] = ()
     members: Mapping[str, Member] = {}
     internal: tuple[str, ...] = ()
+    external: tuple[str, ...] = ()
+
+    @property
+    def networks(self) -> set[str]:
+        """The names of all networks that have a member."""
+        return {network for member in self.members.values() for network in member.networks}
 
     @property
     def resolver(self) -> str:
@@ -155,16 +169,12 @@ class Table(NamedTuple):
     def list_names(self, networks: Collection[str], node: str) -> Iterator[tuple[str, list[str]]]:
         """Yield each address with its names, for a caller in these networks on this node. As in Docker, NAME.NETWORK is a name too."""
         for member in self.members.values():
-            shared = {network: (*member.names, *member.networks[network]) for network in networks if network in member.networks}
+            shared = {network: member.list_names(network) for network in networks if network in member.networks}
             if names := list(dict.fromkeys(name for several in shared.values() for name in several)):
                 qualified = [f"{name}.{network}" for network, several in shared.items() for name in several]
                 yield self.find_address(member, node), names + qualified
                 for other in self.nodes if member.kind in (EVERYWHERE, NODE) else ():
                     yield self.find_address(member, other), [f"{name}.{other}" for name in names]
-
-    def render_hosts(self, networks: Collection[str], node: str) -> str:
-        """Return the same as the lines of a hosts file."""
-        return "".join(f"{address} {' '.join(names)}\n" for address, names in self.list_names(networks, node))
 
     def find_mac(self, member: Member) -> str:
         """Return the hardware address of a container that runs on one node. It moves along, so no caller has to ask for it again."""
@@ -232,21 +242,27 @@ def parse_subnet(text: str) -> IPv4Network:
 
 def read_table(service: Object) -> Table:
     """Return what the labels of a network service say. ConfigError for a wrong label."""
-    labels = settings_of(service, PREFIX)
+    return _parse_table(tuple(settings_of(service, PREFIX).items()))
+
+
+# The node process asks for each table at each change of the cluster.
+@lru_cache(maxsize=32)
+def _parse_table(pairs: tuple[tuple[str, str], ...]) -> Table:
+    labels = dict(pairs)
     try:
         subnet = parse_subnet(labels.pop("subnet", ""))
     except ConfigError as error:
         raise ConfigError(f"{PREFIX}subnet: {error}") from None
-    nodes, internal = (tuple(labels.pop(key, "").split()) for key in ("nodes", "internal"))
+    nodes, internal, external = (tuple(labels.pop(key, "").split()) for key in ("nodes", "internal", "external"))
     members = {}
     owners = dict[tuple[bool, int], str]()
     for key, text in labels.items():
         if not key.startswith(MEMBER):
-            raise ConfigError(f"{PREFIX}{shown(key)}: no such label; there are subnet, nodes, internal and {MEMBER}NAME")
+            raise ConfigError(f"{PREFIX}{shown(key)}: no such label; there are subnet, nodes, internal, external and {MEMBER}NAME")
         members[key.removeprefix(MEMBER)] = member = _parse_member(PREFIX + shown(key), text)
         if (owner := owners.setdefault((member.kind == ONE, member.number), key)) != key:
             raise ConfigError(f"{PREFIX}{shown(key)} has the number of {PREFIX}{shown(owner)}; give it another one")
-    return Table(subnet, nodes, members, internal)
+    return Table(subnet, nodes, members, internal, external)
 
 
 def list_tables(cluster: Cluster) -> dict[str, Table]:
@@ -293,6 +309,7 @@ def _parse_member(label: str, text: str) -> Member:
 def write_table(table: Table) -> dict[str, str]:
     """Return the labels of a table."""
     labels = {"subnet": str(table.subnet), "nodes": " ".join(table.nodes), "internal": " ".join(table.internal)}
+    labels["external"] = " ".join(table.external)
     labels.update({MEMBER + name: " ".join(_list_words(member)) for name, member in table.members.items()})
     return {PREFIX + key: value for key, value in labels.items() if value}
 

@@ -35,6 +35,11 @@ def is_of(system: str, keys: Mapping[str, str]) -> bool:
     return keys.get("type") == f"ha{system}" or f" resource {system} " in keys.get("start", "")
 
 
+def list_traefiks(cluster: Cluster) -> list[Object]:
+    """Return the services that run Traefik."""
+    return [service for service in cluster.objects.values() if any(is_of("traefikd", keys) for keys in service.config.values())]
+
+
 def values_of(owner: Object, system: str, keyword: str, node: str = "") -> Iterator[str]:
     """Yield the value of a keyword in each resource of that system, empty where it is not set."""
     for keys in owner.config.values():

@@ -14,7 +14,9 @@ from ipaddress import IPv4Interface
 from pathlib import Path
 
 from osvc_ha.cluster.conventions import LOCALHOST
-from osvc_ha.cluster.networks import NAME, PEER_MTU, Joined, Table
+from osvc_ha.cluster.neighbours import list_names, list_neighbours, render_hosts
+from osvc_ha.cluster.networks import NAME, PEER_MTU, Joined, read_table
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.engine.values import ContainerDetails
 from osvc_ha.machine.processes import text_of
@@ -45,13 +47,16 @@ FIRST_WITH_EGRESS = (5, 16)
 NET_ADMIN = 1 << 12
 
 
-def write_hosts_file(container: Joined, table: Table, node: str, host: Host) -> None:
-    """Write the file of a container that does not run. It may change that file, as under Compose."""
+def write_hosts_file(container: Joined, network: str, cluster: Cluster, host: Host) -> None:
+    """Write the file of a container that does not run. It may change that file, as under Compose. network: the path of that service."""
+    node = cluster.local
+    table = read_table(cluster.object(network)).with_nodes(cluster)
     if (own := table.find_member(container, node)) is None:
         raise ApplyError(f"{container.name}: its address is not in the project's network; repeat the import")
     extra = (entry.partition(":") for entry in container.options.get("--add-host", ()))
     lines = "".join(f"{at.replace('host-gateway', table.find_gateway(node)).strip('[]')} {name}\n" for name, _, at in extra)
-    host.replace(Path(container.hosts), LOCALHOST + lines + table.render_hosts(own.networks, node), 0o644)
+    rows = list_names(table, own.networks, node, list_neighbours(network, table, cluster))
+    host.replace(Path(container.hosts), LOCALHOST + lines + render_hosts(rows), 0o644)
 
 
 def adjust_container(container: ContainerDetails, hosts: str, resolver: str, host: Host) -> None:

@@ -44,8 +44,8 @@ PURE = sorted(
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command or the node process finds in a system's folder.
 OPTIONAL_PARTS = (
-    "adoption backup certificates commands copies doctor drill groups node operations ports questions recover saving store strangers "
-    "timeline"
+    "adoption backup certificates commands copies doctor drill groups names node operations ports questions recover saving store "
+    "strangers timeline"
 )
 # From the bottom up. A module imports only from its own row and from those before it.
 PACKAGES = {

@@ -12,10 +12,12 @@ from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.backup_verdict import schedule_of
 from osvc_ha.cluster.bindings import forbidden
-from osvc_ha.cluster.imported import OFF_SITE
+from osvc_ha.cluster.imported import OFF_SITE, PROJECT
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.neighbours import read_guests
 from osvc_ha.cluster.networks import TCP, list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
+from osvc_ha.cluster.site_names import follow_addresses, read_names, spell_remedy
 from osvc_ha.cluster.types import Cluster
 
 from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, spell_supply
@@ -242,6 +244,7 @@ def _find_service_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
             if listener.path == path and listener.port not in forwarded and listener.bind and all(map(is_loopback, listener.bind)):
                 cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
                 yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
+    yield from _find_guest_risks(forecast, path)
     yield from _find_backup_risks(forecast, path)
     for name in profile.uses:
         where = "a file of Traefik, which each node needs" if "@" in name else forecast.definers.get(name, "no service")
@@ -251,6 +254,18 @@ def _find_service_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
     for warning in known.warnings.get(path, ()):
         yield warning, f"osvc-ha restart {path} --yes"
     yield from _find_supply_risks(forecast, path)
+
+
+def _find_guest_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
+    """Nobody knows who calls whom there."""
+    cluster = forecast.cluster
+    networks = {network for member in forecast.members[path] for network in member.networks}
+    project = cluster.objects[path].env.get(PROJECT)
+    for node in cluster.alive():
+        guests = [one for one in read_guests(cluster.nodes[node].labels) if one.network in networks and one.project != project]
+        if guests:
+            names = ", ".join(sorted({guest.names[0] for guest in guests}))
+            yield f"it shares a network with {names} on {node}, which plain Docker runs", f"osvc-ha import compose  # there, on {node}"
 
 
 def _find_backup_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
@@ -372,8 +387,21 @@ def _find_cluster_risks(forecast: Forecast) -> Iterator[Finding]:
     is_slow = known.takeover > SLOW_TAKEOVER.get(cluster.agent, SLOW_TAKEOVER["3"])
     if is_slow and not known.arbitrators and "application" in systems:
         yield Finding(RISK, (), (), f"the agents wait {known.takeover} s before they move an application", "osvc-ha doctor --fix --yes")
-    if any(profile.names for profile in known.profiles.values()) and "dns" not in systems:
+    has_names = any(profile.names or read_names(cluster.objects[path]) for path, profile in known.profiles.items())
+    if has_names and "dns" not in systems:
         yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", NEW_DNS)
+
+
+def _list_unchecked_names(forecast: Forecast) -> Iterator[Finding]:
+    cluster = forecast.cluster
+    for name, addresses in forecast.known.resolved.items():
+        strange = follow_addresses(addresses, cluster).strange
+        if not addresses:
+            yield Finding(UNCHECKED, (), (), f"{cluster.local} finds no address for {name} in DNS", spell_remedy(name, cluster))
+        elif strange:
+            label = spelled(cluster.agent, "node_set", "labels.osvc_ha_public_address=ADDRESS")
+            cause = f"{name} leads to {', '.join(strange)}, which is a proxy or one node"
+            yield Finding(UNCHECKED, (), (), cause, f"{label}  # on each node, unless it is a proxy")
 
 
 def _list_unchecked(forecast: Forecast, without: str | None) -> Iterator[Finding]:
@@ -384,6 +412,7 @@ def _list_unchecked(forecast: Forecast, without: str | None) -> Iterator[Finding
         yield Finding(UNCHECKED, (), (), "this snapshot has only a part of each config", "osvc-ha snapshot  # with this version, on a node")
     elif unread:
         yield Finding(UNCHECKED, unread, (), f"{cluster.local} has not got the config", "osvc-ha doctor")
+    yield from () if without else _list_unchecked_names(forecast)
     needing = {node for path, profile in known.profiles.items() if profile.needs for node in cluster.objects[path].scope}
     unexamined = [node for node in cluster.alive() if node in needing and node not in known.lacks and node != without]
     if unexamined:

@@ -10,7 +10,8 @@ from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import beside, bindings_of
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.networks import Member, list_needs, list_tables
+from osvc_ha.cluster.networks import Member, find_network, list_needs, list_tables
+from osvc_ha.cluster.site_names import follow_addresses, read_names, spell_remedy
 from osvc_ha.cluster.types import Cluster, Object, filled
 
 from .knowledge import Knowledge, find_node_in, map_hosts_to_nodes
@@ -141,6 +142,13 @@ class Forecast:
         needs = list_needs(self.cluster.objects[path])
         groups = (other for other in needs if other in self.known.profiles and self._find_group_system(other))
         return (*self._list_bound_stores(path), *groups)
+
+    def list_site_names(self, path: str) -> Names:
+        """Return the names of a project by which visitors reach this service: by a route, or else by its published ports."""
+        network = self.cluster.objects.get(find_network(self.cluster.objects[path]))
+        names = read_names(network) if network else ()
+        has_ports = any(member.ports for member in self.members[path])
+        return tuple(name for name in names if name in self.known.profiles[path].names or (has_ports and name not in self._named))
 
     def _list_lacking(self, path: str, node: str) -> Names:
         """Return what keeps a service from starting on a node. An engine fetches an image that a registry has."""
@@ -306,6 +314,9 @@ class Forecast:
                 yield _make_stop(f"it connects to {host}, which is one node", remedy)
             if host in self._named:
                 needed.append(self._named[host])
+        for name in self.list_site_names(path):
+            if lost and follow_addresses(self.known.resolved.get(name, ()), self.cluster).single == lost:
+                yield _make_stop(f"its name {name} leads only to {lost}", spell_remedy(name, self.cluster))
         if lost and any(member.host == lost for member in self.members[path]):
             remedy = "osvc-ha import compose --movable CONTAINER --yes  # once every node has those programs"
             yield _make_stop(f"it calls programs of {lost} by host-gateway", remedy)

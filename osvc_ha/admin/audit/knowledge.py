@@ -24,7 +24,7 @@ class Knowledge(NamedTuple):
     lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
     behind: service -> the nodes without a current copy of its folder. down: the services that have an instance, and serve nobody.
     refusing: service -> the nodes that refuse its clients now. lacking_keys: the ``Profile.keys`` that an existing object lacks.
-    memory: of the examined nodes. It changes by the minute, so no snapshot has it.
+    memory: of the examined nodes. It changes by the minute, so no snapshot has it. resolved: a site's name -> its addresses in DNS.
     """
 
     profiles: Mapping[str, Profile]
@@ -41,6 +41,7 @@ class Knowledge(NamedTuple):
     refusing: Mapping[str, Names] = {}
     lacking_keys: Names = ()
     memory: Memory = {}
+    resolved: Mapping[str, Names] = {}
 
     def document(self) -> dict[str, Any]:
         """Return the field of a snapshot."""
@@ -106,6 +107,7 @@ def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
         warnings=read_lists(some(known, WHERE, "warnings"), "warnings"),
         lacks=read_lists(some(known, WHERE, "lacks"), "lacks"),
         behind=read_lists(some(known, WHERE, "behind"), "behind"),
+        resolved=read_lists(some(known, WHERE, "resolved"), "resolved"),
         down=names_at(known, WHERE, "down") if known.get("down") else (),
         refusing=read_lists(some(known, WHERE, "refusing"), "refusing"),
         lacking_keys=names_at(known, WHERE, "lacking_keys") if known.get("lacking_keys") else (),

@@ -218,6 +218,10 @@ class Engine:
         """Write an image to a file."""
         self._run(f"save the image {reference}", ["save", f"--output={file}", reference])
 
+    def import_image(self, archive: Path, name: str) -> None:
+        """Make an image of the files in a tar archive."""
+        self._run(f"make the image {name}", ["import", str(archive), name])
+
     def load_image(self, file: Path) -> str:
         """Read the image in a file, and return its name or its id."""
         done = self.host.run(self._spell(["load", f"--input={file}"]), self._seconds)

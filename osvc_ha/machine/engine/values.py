@@ -17,11 +17,12 @@ PODMAN = "podman"
 
 
 class Address(NamedTuple):
-    """Holds a container's IPv4 address in one network, and its hardware address there."""
+    """Holds a container's IPv4 address in one network, with its hardware address and its aliases there."""
 
     ip: str
     prefix_length: int
     mac: str = ""
+    aliases: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         """Return it as ``10.0.0.2/24``."""
@@ -95,7 +96,10 @@ class ContainerDetails(NamedTuple):
 
 
 class NetworkDetails(NamedTuple):
-    """Describes a network. bridge: its interface, unless an option names another. containers: id -> name; only Docker tells them."""
+    """Describes a network. bridge: its interface, unless an option names another. containers: id -> name; only Docker tells them.
+
+    is_routed: it is a bridge of Docker whose containers have this node as their gateway.
+    """
 
     labels: dict[str, str]
     subnet: str | None
@@ -103,6 +107,7 @@ class NetworkDetails(NamedTuple):
     bridge: str | None
     has_dns: bool
     containers: dict[str, str]
+    is_routed: bool = False
 
 
 class Event(NamedTuple):
@@ -165,7 +170,10 @@ def parse_inspection(text: str) -> ContainerDetails | None:
 
 def _parse_addresses(networks: Mapping[str, Any]) -> dict[str, Address]:
     joined = {name: own for name, own in networks.items() if own.get("IPAddress")}
-    return {name: Address(own["IPAddress"], own["IPPrefixLen"], own.get("MacAddress", "")) for name, own in joined.items()}
+    return {
+        name: Address(own["IPAddress"], own["IPPrefixLen"], own.get("MacAddress", ""), tuple(own.get("Aliases") or ()))
+        for name, own in joined.items()
+    }
 
 
 def _parse_ports(ports: Mapping[str, Any]) -> Iterator[Published]:
@@ -192,6 +200,7 @@ def parse_network(described: Mapping[str, Any]) -> NetworkDetails:
         bridge=f"br-{described['Id'][:12]}",
         has_dns=True,
         containers={key: attached["Name"] for key, attached in (described.get("Containers") or {}).items()},
+        is_routed=described.get("Driver") == "bridge" and not described.get("Internal"),
     )
 
 

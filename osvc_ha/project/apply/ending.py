@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from osvc_ha.admin.operations.obstacles import ROOM
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import list_imported, list_members
+from osvc_ha.cluster.site_names import find_writer, read_names
 from osvc_ha.machine import node_files
 from osvc_ha.machine.node_files import LONGEST
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.planner.registry import load_part
 from osvc_ha.project.backup import staging
 from osvc_ha.project.backup.gathering import find_holder, gather_parts
 from osvc_ha.project.backup.node_saving import IntoFolder
@@ -20,6 +22,7 @@ from osvc_ha.project.ledger.writer import Writer
 from osvc_ha.project.plan.head import Placing
 from osvc_ha.project.plan.record import Place, Record
 from osvc_ha.project.plan.revision import Revision, Verb
+from osvc_ha.project.plan.steps import locate_network
 from osvc_ha.project.plan.swaps import is_proxy
 from osvc_ha.project.translate.earlier_imports import STEPS
 
@@ -92,12 +95,28 @@ def leave_cluster(writer: Writer, orders: Orders) -> Outcome:
         data = [Placing(orders.local, str(path), place) for place, path in staged.paths.items()]
         return [*data, Placing(orders.local, str(root), Place("", "", "", "", ""))]
 
+    network = orders.read().objects.get(locate_network(project))
     goal = Revision(writer.head.last + 1, Verb.LEAVE, orders.host.now(), record)
     converger = Converger(writer, orders)
     converger.change(goal, describe_found(project, goal, orders), lambda: None, move)
     outcome = describe_outcome(writer, converger, orders)
     last = [] if outcome.failures else [f"Compose has started the project in {record.directory} on {orders.local}"]
+    if network and not outcome.failures:
+        last += _hand_back_names(read_names(network), orders)
     return outcome._replace(lines=[*holds, *outcome.lines, *removal.describe_data(outcome.left, "keeps"), *last])
+
+
+def _hand_back_names(names: Sequence[str], orders: Orders) -> Iterator[str]:
+    """The other nodes no longer serve. Compose runs the project whatever the DNS provider answers."""
+    cluster = orders.read()
+    for name in names:
+        writer = find_writer(name, cluster)
+        try:
+            is_done = writer and load_part("dns", "names").hand_back_name(name, writer, cluster, orders.host)
+        except HaError as error:
+            yield f"! {name} still leads to all nodes; lead it to {orders.local} alone at your DNS provider: {error}"
+        else:
+            yield f"{name} leads to {orders.local} again" if is_done else f"! lead {name} to {orders.local} alone at your DNS provider"
 
 
 def _locate_root(project: str) -> Path:

@@ -7,10 +7,12 @@ import shutil
 from collections.abc import Iterator
 from functools import partial
 
+from osvc_ha.agents.guests import announce_guests, choose_guests, find_attached, is_announced, list_projects
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.imported import DIGEST
+from osvc_ha.cluster.neighbours import LABEL
 from osvc_ha.cluster.networks import PORT, UDP, list_tables, read_table
 from osvc_ha.cluster.types import Object, Sections
 from osvc_ha.host import Host
@@ -19,6 +21,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.project.translate.meaning import is_accepted
 from osvc_ha.project.translate.network import Network
 
 from .deploying import Deployment
@@ -82,15 +85,31 @@ def try_tunnels(host: Host, path: str) -> list[str]:
     return find_unreached_nodes(path, Source(None, "", host).read())
 
 
-def list_outsiders(deployment: Deployment) -> Iterator[str]:
-    """Yield a warning for each network that has containers of other projects."""
+def find_parted_networks(deployment: Deployment) -> Iterator[str]:
+    """Yield an obstacle for each network whose other containers the project would no longer reach, unless an option accepts that."""
     project = deployment.result.project
     ours = {old.id for several in deployment.old.values() for old in several}
-    for name in (fields["name"] for fields in project.document.get("networks", {}).values() if "name" in fields):
-        network = Docker(deployment.orders.host).find_network(name)
-        if network and (others := sorted(other for identity, other in network.containers.items() if identity not in ours)):
-            remedy = "import both as one project, or use published ports"
-            yield f"! the project and {', '.join(others)} will no longer reach each other on the network {name}; {remedy}"
+    for key, fields in project.document.get("networks", {}).items():
+        network = Docker(deployment.orders.host).find_network(fields["name"]) if "name" in fields else None
+        option = f"networks.{key}.external"
+        if network is None or network.is_routed or is_accepted(option, deployment.result.choices.accept):
+            continue
+        others = sorted(other for identity, other in network.containers.items() if identity not in ours)
+        if others or fields.get("external"):
+            lost = ", ".join(others) or "what else is there"
+            why = f"the network {fields['name']} is internal or no bridge, so the project would no longer reach {lost}"
+            yield f"{why}; use a plain bridge, or add `--accept {option}`"
+
+
+def _await_guests(orders: Orders) -> None:
+    """A container gets its neighbours' names at its start, so the nodes have to know them before."""
+    projects = list_projects(orders.read())
+    guests = choose_guests(find_attached(projects, orders.host), projects)
+    if is_announced(guests, orders.read()):
+        return
+    announce_guests(guests, orders.read(), orders.host)
+    if not orders.host.wait(lambda: is_announced(guests, orders.read()), REACH_SECONDS, 0.3):
+        raise ApplyError(f"the agent of {orders.local} does not report its label {LABEL}; repeat this command")
 
 
 def start_network(path: str, config: Sections, orders: Orders) -> None:
@@ -102,6 +121,7 @@ def start_network(path: str, config: Sections, orders: Orders) -> None:
     elif orders.read().object(path).placed() and table.nodes == wanted.nodes:
         return
     start_frozen(path, orders.read().alive(), orders)
+    _await_guests(orders)
 
     def find_unreached() -> list[str]:
         answers = of_each(lambda node: orders.reach(node).ask(try_tunnels, path), orders.read().alive())

@@ -200,7 +200,7 @@ class OneOff:
         """Write the hosts file, and yield the descriptor that locks a free address, with the options for that address."""
         node = self._cluster.local
         table = read_table(self._cluster.object(find_network(self._service))).with_nodes(self._cluster)
-        write_hosts_file(joined._replace(hosts=str(self._file)), table, node, self._host)
+        write_hosts_file(joined._replace(hosts=str(self._file)), find_network(self._service), self._cluster, self._host)
         member = table.find_member(joined, node)
         addresses = table.list_one_off_addresses(member, node) if member else []
         for address in addresses:

@@ -23,7 +23,6 @@ from osvc_ha.cluster.one_shots import list_resting
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.overlap import spell_twin
 from osvc_ha.cluster.projects import read_namespace
-from osvc_ha.cluster.published import list_arriving_rules, list_open_ports, list_own_rules
 from osvc_ha.machine.engine.client import Engine
 from osvc_ha.machine.engine.errors import EngineError
 from osvc_ha.machine.engine.values import Address, ContainerDetails
@@ -36,7 +35,8 @@ from osvc_ha.project.containers import Container, list_containers
 from osvc_ha.project.plan.pinning import read_label
 from osvc_ha.project.plan.swaps import is_proxy
 
-from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports, takes_connections
+from .diverting import copy_translations, replace_diversions, spell_diversion
+from .readiness import Expectation, await_ready, has_clients, list_ports, takes_connections
 
 # Traefik ignores this sign in a name, and so takes both containers for servers of one service.
 TWIN = "_"
@@ -46,11 +46,6 @@ SPARE = "_next"
 NOTICE_SECONDS = 2.5
 DRAIN_SECONDS = 3.0
 PATIENCE = 120.0
-DIVERSION = """table ip {table} {{
-  chain enter {{ type nat hook prerouting priority -120; {arriving} }}
-  chain own {{ type nat hook output priority -120; {own} }}
-}}
-"""
 
 
 class Swap:
@@ -162,15 +157,17 @@ class Swap:
         published = [(port.outer, port.inner) for port in old.wanted_ports if port.protocol == "tcp"]
         with self._diverting():
             # Traefik sends to a container without a health check at once.
-            self._divert([_spell_diversion(spare, _read_address(old).ip)])
+            self._divert([spell_diversion(spare, _read_address(old).ip)])
             with self._running_twin(container, twin, options, published):
                 self._await_traefik(old)
                 at_node = "ip daddr != 127.0.0.0/8 fib daddr type local"
-                ports = (f"{at_node} tcp dport {outer} dnat to {spare}:{inner}" for outer, inner in published)
-                self._divert([_spell_diversion(_read_address(old).ip, spare), *ports], *self._list_visitors_rules(old, spare))
+                ports = (f"{at_node} tcp dport {outer} dnat ip to {spare}:{inner}" for outer, inner in published)
+                self._divert(
+                    [spell_diversion(_read_address(old).ip, spare), *ports], *copy_translations(_read_address(old).ip, spare, self._host)
+                )
                 self._drain(container)
                 self.replace_in_place(is_tried=True)
-                self._divert([_spell_diversion(spare, _read_address(self._inspect(container)).ip)])
+                self._divert([spell_diversion(spare, _read_address(self._inspect(container)).ip)])
                 self._await_traefik(old)
                 self._drain(twin)
         return None
@@ -228,9 +225,8 @@ class Swap:
         member = table.members[self._service.name + SPARE]
         spare = table.find_address(member, node)
         for joined in list_joined(self._service, node):
-            write_hosts_file(
-                joined._replace(hosts=joined.hosts + TWIN, options={**joined.options, "--ip": [spare]}), table, node, self._host
-            )
+            of_twin = joined._replace(hosts=joined.hosts + TWIN, options={**joined.options, "--ip": [spare]})
+            write_hosts_file(of_twin, network, self._cluster, self._host)
         return spare, [f"--ip={spare}", f"--mac-address={table.find_mac(member)}"]
 
     @contextmanager
@@ -283,32 +279,8 @@ class Swap:
         finally:
             self._divert(())
 
-    def _list_visitors_rules(self, old: ContainerDetails, spare: str) -> tuple[list[str], list[str]]:
-        """The kernel translates a connection only once, so this node's published ports have to lead to the twin directly."""
-        if not (network := find_network(self._service)):
-            return [], []
-        table = read_table(self._cluster.object(network))
-        ports = list_open_ports(network, table, self._cluster).get(_read_address(old).ip, ())
-        return list(list_arriving_rules(ports, spare, table.resolver)), list(list_own_rules(ports, spare, table.resolver))
-
-    def _divert(self, rules: Sequence[str], arriving: Sequence[str] = (), own: Sequence[str] = ()) -> None:
-        """Replace the rules in one transaction. A connection keeps the way that it has begun with.
-
-        arriving, own: more rules, for what comes to the node and for what it sends.
-        """
-        text = f"table ip {self._table}\ndelete table ip {self._table}\n"
-        if rules:
-            text += DIVERSION.format(table=self._table, arriving=_join_rules(*rules, *arriving), own=_join_rules(*rules, *own))
-        if (done := self._host.run(["nft", "-f", "-"], 20.0, text)).code:
-            raise ApplyError(f"nft: {done.words}")
-
-
-def _join_rules(*rules: str) -> str:
-    return "".join(f"{rule}; " for rule in rules)
-
-
-def _spell_diversion(address: str, to: str) -> str:
-    return f"meta mark != {PROBE} ip daddr {address} ip saddr != {to} dnat to {to}"
+    def _divert(self, rules: Sequence[str], *more: Sequence[str]) -> None:
+        replace_diversions(self._table, self._host, rules, *more)
 
 
 def _read_address(container: ContainerDetails | None) -> Address:

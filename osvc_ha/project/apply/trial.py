@@ -35,7 +35,7 @@ def rehearse(deployment: Deployment, adoptions: list[StoreAdoption]) -> tuple[li
     if deployment.result.proxy:
         obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
     obstacles += networking.find_obstacles(deployment.result.network, deployment)
-    lines += networking.list_outsiders(deployment)
+    obstacles += networking.find_parted_networks(deployment)
     lines += _list_cron_jobs(deployment)
     obstacles += find_obstacles(deployment.fillings, deployment.orders)
     for path in (path for path in deployment.stores if path in deployment.orders.read().objects and deployment.has_server(path)):

@@ -53,9 +53,14 @@ def list_changes(result: Import) -> list[Change]:
     return sorted({change.key: change for change in found}.values())
 
 
+def is_accepted(key: str, accepted: Collection[str]) -> bool:
+    """Does an option name this key, or one above it?"""
+    return any(f"{key}.".startswith(f"{one}.") for one in accepted)
+
+
 def refuse_changes(result: Import, accepted: Collection[str]) -> None:
-    """Raise UnsafePlan for the changes that are not accepted. A key covers those below it."""
-    left = [change for change in list_changes(result) if not any(f"{change.key}.".startswith(f"{key}.") for key in accepted)]
+    """Raise UnsafePlan for the changes that are not accepted."""
+    left = [change for change in list_changes(result) if not is_accepted(change.key, accepted)]
     if left:
         named = " ".join(f"({number}) {change.key}: {change.what}." for number, change in enumerate(left, 1))
         options = " ".join(f"--accept {key}" for key in (*accepted, *(change.key for change in left)))

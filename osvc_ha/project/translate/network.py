@@ -8,7 +8,7 @@ from contextlib import suppress
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
-from osvc_ha.cluster import bindings
+from osvc_ha.cluster import bindings, site_names
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.networks import (
     EVERYWHERE,
@@ -33,6 +33,7 @@ from .containers import Container
 from .groups import NETWORK, Group
 from .own_image import AdoptedStore
 from .project import Choices, Project, digest, make_allowed_name
+from .renaming import OVERRIDE
 from .secrets import hide_secrets, list_secrets
 from .ties import calls_host, is_forwarded
 
@@ -52,6 +53,11 @@ class Network(NamedTuple):
     paths: Mapping[str, str]
     config: Sections
     public: Sections
+
+    @property
+    def names(self) -> list[str]:
+        """The site's names in DNS."""
+        return self.config["env"].get(site_names.LABEL, "").split()
 
 
 def locate_network(choices: Choices) -> str:
@@ -102,10 +108,16 @@ def plan_network(
     choices: Choices,
     cluster: Cluster,
     template: Sections,
+    names: Sequence[str],
 ) -> Network:
-    """Describe the network. Each member keeps the address of the last deploy. proxy: a Traefik on every node, and its path."""
+    """Describe the network. Each member keeps the address of the last deploy. proxy: a Traefik on every node, and its path.
+
+    names: the site's, in DNS.
+    """
     path = locate_network(choices)
     subnet = choose_subnet(project, choices, cluster)
+    if any(file.endswith(OVERRIDE) for file in choices.files):
+        project = _part_networks(project)
     earlier = list_tables(cluster).get(path, Table(subnet))
     places = [(one, group.path, EVERYWHERE if group.everywhere else ONE, group.moves) for group in groups for one in group.containers]
     places += [(store.container, f"{choices.namespace}/svc/{store.name}", STORE, False) for store in stores]
@@ -127,19 +139,32 @@ def plan_network(
             host = choices.home if kind == ONE and calls_host(container, choices) else ""
             member = Member(kind, number, service.rpartition("/")[2], host=host)
             members[container.name] = _describe_member(member, container, moves, project)
-    internal = (_name_network(key, project) for key, fields in project.document.get("networks", {}).items() if fields.get("internal"))
-    table = Table(subnet, earlier.nodes, {keys[name]: member for name, member in members.items()}, tuple(internal)).with_nodes(cluster)
+    by_key = {keys[name]: member for name, member in members.items()}
+    table = Table(subnet, earlier.nodes, by_key, _list_networks(project, "internal"), _list_networks(project, "external"))
+    table = table.with_nodes(cluster)
     bound = {bindings.PREFIX + store.name + option: value for store in stores for option, value in (("", store.name), (".login", "false"))}
-    config = {**template, "env": {**template["env"], **write_table(table), **bound, PROJECT: project.name}}
+    named = {site_names.LABEL: " ".join(names)} if names else {}
+    config = {**template, "env": {**template["env"], **write_table(table), **bound, **named, PROJECT: project.name}}
     marked = {**config, "env": {**config["env"], DIGEST: digest(repr(config), 16)}}
     paths = {container.name: service for container, service, *_ in places}
     return Network(path, table, members, paths, marked, hide_secrets(config, list_secrets(project), project))
+
+
+def _part_networks(project: Project) -> Project:
+    """Return a restored copy with networks of its own. It may not answer for its original, nor write to that one's neighbours."""
+    networks = project.document.get("networks", {})
+    own = {key: {name: value for name, value in fields.items() if name not in ("name", "external")} for key, fields in networks.items()}
+    return project._replace(document={**project.document, "networks": own})
 
 
 def _list_free_numbers(kind: str, earlier: Table) -> list[int]:
     """Return the numbers that no earlier member has had. The container of a former member may still run."""
     taken = {member.number for member in earlier.members.values() if member.kind == kind != NODE}
     return [number for number in NUMBERS[kind] if number not in taken]
+
+
+def _list_networks(project: Project, trait: str) -> tuple[str, ...]:
+    return tuple(_name_network(key, project) for key, fields in project.document.get("networks", {}).items() if fields.get(trait))
 
 
 def _name_network(key: str, project: Project) -> str:

@@ -72,6 +72,7 @@ class Choices(NamedTuple):
     proxy: the Traefik that runs on every node. everywhere, movable, apart: names of containers.
     adopt: the containers that become a store if they have another vendor's image of its server.
     accept: the keys whose meaning may change. generation: the end of the names of replicated folders, which the cluster knows.
+    name: the site's names in DNS, beside those in Traefik's labels.
     """
 
     files: tuple[str, ...] = ()
@@ -93,6 +94,7 @@ class Choices(NamedTuple):
     adopt: tuple[str, ...] = ()
     accept: tuple[str, ...] = ()
     generation: str = ""
+    name: tuple[str, ...] = ()
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from .project import SPAN
+from .project import NO, SPAN
 
 OVERRIDE = "compose.restored.yaml"
 HEAD = "# Written by `osvc-ha restore --as`, so that this copy takes no port and no route from the original.\n"
@@ -32,6 +32,7 @@ def adapt_options(options: Mapping[str, Any], home: str, namespace: str, overrid
     if override:
         proxy = found.pop("proxy", "")
         found.pop("subnet", None)
+        found["name"] = [NO]
         found["files"] = [*found["files"], override]
         found["without"] = list(found.get("without", ()))
         if proxy:

@@ -17,6 +17,7 @@ from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
 from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, UDP, Table, find_network, list_tables
+from osvc_ha.cluster.our_resources import list_traefiks
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
@@ -33,6 +34,7 @@ from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .scheduled import refuse_wrong_schedules
 from .secrets import Secrets, find_secrets, hide_secrets, list_secrets
+from .site_names import list_site_names
 from .ties import sort_out
 
 SCHEDULE = "status_schedule"
@@ -133,8 +135,11 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         place_group(group, project, choices, ways.get(group.path), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
     outside = (proxy.container, proxy.path) if proxy else None
-    network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
-    _account_for_top(project, report)
+    traefiks = [proxy.config] if proxy else [service.config for service in list_traefiks(cluster)]
+    site_names = list_site_names(groups, proxy.container if proxy else None, traefiks, choices)
+    network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE], site_names)
+    lacks_traefik = not (traefiks or kept_proxy)
+    _account_for_top(project, lacks_traefik and any(container.is_routed for container in containers.values()), report)
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
     used = {*list_claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
@@ -270,7 +275,7 @@ def _take_proxy(
     return proxy
 
 
-def _account_for_top(project: Project, report: list[Entry]) -> None:
+def _account_for_top(project: Project, needs_traefik: bool, report: list[Entry]) -> None:
     keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
     keys.take("name")
     sources = "name file content environment"
@@ -279,15 +284,15 @@ def _account_for_top(project: Project, report: list[Entry]) -> None:
             for key in kept.split():
                 member.take(key)
             if kind == "networks":
-                _account_for_network(member)
+                _account_for_network(member, needs_traefik)
     keys.refuse_rest()
 
 
-def _account_for_network(keys: Keys) -> None:
+def _account_for_network(keys: Keys, needs_traefik: bool) -> None:
     keys.take("internal")
     keys.take("ipam", "the project gets a subnet of its own; change each setting that names this one")
-    if keys.take("external"):
-        keys.note("external", REFUSED, "the project's containers reach each other there, and no container of another project")
+    if keys.take("external") and needs_traefik:
+        keys.note("external", REFUSED, "a Traefik under plain Compose would no longer find its containers; import Traefik's project first")
     driver = keys.take("driver")
     if driver not in (None, "bridge", "overlay"):
         keys.note("driver", REFUSED, f"it becomes a bridge that spans the nodes, and no {driver}")

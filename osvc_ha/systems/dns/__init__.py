@@ -7,7 +7,7 @@ from osvc_ha.planner.types import Execution, Follows, Reporting, Requirements, S
 
 from .client import apply, apply_all, observe
 from .config import KEYWORDS, Config
-from .plan import desired, facts, guard, measures, notes, plan
+from .plan import desired, facts, guard, measures, notes, plan, risks
 
 SYSTEM = System(
     name="dns",
@@ -21,5 +21,5 @@ SYSTEM = System(
     guard=guard,
     requires=Requirements(packages=("cloudflare", "dns", "httpx", "tenacity")),
     execution=Execution(apply_all=apply_all),
-    reporting=Reporting(notes=notes, facts=facts, measures=measures),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, risks=risks),
 )

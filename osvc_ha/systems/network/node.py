@@ -15,9 +15,10 @@ from pathlib import Path
 
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.addresses import address_of
-from osvc_ha.cluster.labels import ENABLE
+from osvc_ha.cluster.neighbours import list_neighbours, rank_tables
 from osvc_ha.cluster.networks import ONE, find_network, has_table, name_device, read_table
 from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.published import list_open_ports
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.machine import distance
 from osvc_ha.machine.arp import call_addresses
@@ -26,6 +27,7 @@ from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
+from osvc_ha.systems.network.client import stand_ins
 from osvc_ha.systems.network.config import ADDRESSES, DETOURS, STARTED, UNREACHED, Config
 from osvc_ha.systems.network.plan import plan_rules
 
@@ -46,13 +48,10 @@ def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> di
     return {**(dict.fromkeys(silent, heard[0]) if heard else {}), **kept}
 
 
-def _list_switches(cluster: Cluster) -> dict[str, list[str]]:
-    """Map each network service to its applications whose ports are open."""
-    found: dict[str, list[str]] = {}
-    for service in cluster.objects.values():
-        if service.env.get(ENABLE) == "true" and (network := find_network(service)):
-            found.setdefault(network, []).append(service.path)
-    return found
+def _list_ties(cluster: Cluster) -> dict[str, object]:
+    """Map each network service to what its rules take from other services and from the nodes' labels."""
+    tables = rank_tables(cluster)
+    return {path: (list_open_ports(path, table, cluster), list_neighbours(path, table, cluster)) for path, table in tables.items()}
 
 
 class Keeper:
@@ -66,13 +65,16 @@ class Keeper:
         self._checked: dict[str, tuple[object, float]] = {}
         self._failures: dict[str, str] = {}
         self._places: dict[str, object] = {}
+        # The last reading, and its ties.
+        self._tied: Cluster | None = None
+        self._ties: dict[str, object] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""
         woken = threading.Event()
         feed = self._hosting.feed
         self._hosting.ended.then(woken.set)
-        with feed.waking(woken.set, lambda cluster: (_list_switches(cluster), feed.engine.losses)):
+        with feed.waking(woken.set, lambda cluster: (_list_ties(cluster), feed.engine.losses)):
             while not self._hosting.ended.is_set():
                 woken.clear()
                 # This reading costs nothing, and other tasks keep it recent.
@@ -86,9 +88,11 @@ class Keeper:
             return
         self._detours = choose_detours(self._measure_silences(cluster), self._detours)
         shared = cluster.nodes, self._detours, self._hosting.feed.engine.losses
-        switches = _list_switches(cluster)
+        if cluster is not self._tied:
+            self._tied = cluster
+            self._ties = _list_ties(cluster)
         for service in services:
-            inputs = service.config, service.placed(), switches.get(service.path), shared
+            inputs = service.config, service.placed(), self._ties.get(service.path), shared
             before, due = self._checked.get(service.path, (None, 0.0))
             if inputs != before or self._host.monotonic() >= due:
                 self._checked[service.path] = inputs, self._host.monotonic() + self._try_to_keep(service.path, cluster)
@@ -152,4 +156,4 @@ class Keeper:
             self._host.replace(file, text)
 
 
-TASKS = {"keeper": lambda hosting: Keeper(hosting).run()}
+TASKS = {"keeper": lambda hosting: Keeper(hosting).run(), "guests": lambda hosting: stand_ins.Keeper(hosting).run()}

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from osvc_ha.cluster.bindings import access_of, bindings_of
 from osvc_ha.cluster.labels import list_listeners
+from osvc_ha.cluster.neighbours import list_neighbours
 from osvc_ha.cluster.networks import MOST_NODES, PORT, PREFIX, STORE, Table, has_table, name_device, name_tunnel, read_table
 from osvc_ha.cluster.node_ports import list_member_ports
 from osvc_ha.cluster.published import list_open_ports
@@ -56,7 +57,9 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     closed = list_member_ports(accesses, cluster, of_all=True)
     hosts = tuple(list_member_ports(accesses, cluster).values())
     open_ports = list_open_ports(config.path, table, cluster)
-    return Desired(verb, config, cluster.local, tuple(sorted(cluster.nodes)), table, stores, closed, hosts, mistakes, open_ports)
+    neighbours = list_neighbours(config.path, table, cluster)
+    nodes = tuple(sorted(cluster.nodes))
+    return Desired(verb, config, cluster.local, nodes, table, stores, closed, hosts, mistakes, open_ports, neighbours)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

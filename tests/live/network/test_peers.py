@@ -20,16 +20,20 @@ def test_the_peers_are_those_of_compose_and_a_purge_leaves_nothing(lab):
     assert lab.sh("n2", LEFT) == before
 
 
-def test_the_trial_names_the_containers_of_other_projects_on_an_external_network(lab):
-    """They and the project will no longer reach each other."""
-    lab.sh("n3", "docker network create edge; docker run -d --name neighbour --net edge peer:lab httpd -f")
-    project = "Project({'networks': {'edge': {'name': 'edge'}, 'own': {'name': 'absent'}}}, '')"
+def test_the_trial_refuses_an_external_network_whose_containers_would_be_lost(lab):
+    """A plain bridge is shared, and an internal one cannot be."""
+    lab.sh("n3", "docker network create edge; docker network create --internal inner")
+    lab.sh("n3", "docker run -d --name neighbour --net edge peer:lab httpd -f; docker network connect inner neighbour")
+    networks = {name: {"name": name, "external": True} for name in ("edge", "inner", "absent")}
     script = f"""
 from types import SimpleNamespace as Of
-from osvc_ha.project.apply.networking import list_outsiders
-from osvc_ha.project.translate.project import Project
+from osvc_ha.project.apply.networking import find_parted_networks
+from osvc_ha.project.translate.project import Choices, Project
 from osvc_ha.host import Host
-print(*list_outsiders(Of(result=Of(project={project}), old={{}}, orders=Of(host=Host()))))
+for accept in (), ("networks.inner",):
+    result = Of(project=Project({{"networks": {networks}}}, ""), choices=Choices(accept=accept))
+    print(*find_parted_networks(Of(result=result, old={{}}, orders=Of(host=Host()))))
 """
-    said = lab.sh("n3", lab.beside("", sys.executable, "-c", script))
-    assert said.startswith("! the project and neighbour will no longer reach each other on the network edge") and "absent" not in said
+    [said] = lab.sh("n3", lab.beside("", sys.executable, "-c", script)).splitlines()
+    assert "inner is internal or no bridge" in said and "reach neighbour" in said and "--accept networks.inner.external" in said
+    assert "edge" not in said and "absent" not in said

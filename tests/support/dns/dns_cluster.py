@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from osvc_ha.agents.resource import Resource
+from osvc_ha.cluster.site_names import LABEL
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import Outcome, reconcile
@@ -18,11 +19,15 @@ from tests.support.dns.dns_stage import keywords_of
 NODES = ("n1", "n2", "n3")
 PUBLIC = {"n1": "203.0.113.1", "n2": "203.0.113.2", "n3": "203.0.113.3"}
 DNS, REDIS, MONGO = "root/svc/dns", "root/svc/redis", "prod/svc/mongo"
+NETWORK = "shop/svc/network"
 
 
 @dataclass
 class Stage:
-    """Who runs what, and each node's own Host and runtime directory. writer, redis, mongo: the nodes; "" for nowhere."""
+    """Who runs what, and each node's own Host and runtime directory. writer, redis, mongo: the nodes; "" for nowhere.
+
+    names: those of a project, which the nodes in ``serving`` serve.
+    """
 
     server: DnsServer
     directory: Path
@@ -30,6 +35,8 @@ class Stage:
     redis: str = "n1"
     mongo: tuple[str, ...] = NODES
     dead: tuple[str, ...] = ()
+    names: str = ""
+    serving: tuple[str, ...] = NODES
     keywords: Mapping[str, str] = field(default_factory=dict)
     hosts: dict[str, Host] = field(default_factory=lambda: {node: Host() for node in NODES})
 
@@ -39,15 +46,20 @@ class Stage:
         env = {"env": {"osvc.dns.name": "redis", "osvc.dns.target": "instance"}}
         objects = {DNS: self._service(DNS, self.writer), REDIS: replace(self._service(REDIS, self.redis), config=env)}
         objects[MONGO] = self._service(MONGO, *self.mongo)
+        objects[DNS] = replace(objects[DNS], config={"app#dns": {"type": "hadns", **self._list_keywords(local)}})
+        if self.names:
+            objects[NETWORK] = replace(self._service(NETWORK, *self.serving), config={"env": {LABEL: self.names}})
         return Cluster("cluster-of-the-tests", "tests", local, nodes, objects)
+
+    def _list_keywords(self, node: str) -> dict[str, str]:
+        return {**keywords_of(self.server), "runtime_dir": str(self.directory / node), **self.keywords}
 
     def _service(self, path: str, *placed: str) -> Object:
         return Object(path, NODES, {node: Instance(node, "up" if node in placed else "down") for node in NODES if node not in self.dead})
 
     def resource(self, node: str) -> Resource:
         """The resource app#dns of the service, on that node."""
-        given = {**keywords_of(self.server), "runtime_dir": str(self.directory / node), **self.keywords}
-        return Resource(load_system("dns"), given, DNS, lambda: self.cluster(node), self.hosts[node])
+        return Resource(load_system("dns"), self._list_keywords(node), DNS, lambda: self.cluster(node), self.hosts[node])
 
     def follow(self, node: str) -> Outcome:
         """What the watcher of that node does when it was woken."""

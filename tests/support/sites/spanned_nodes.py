@@ -95,7 +95,7 @@ class SpannedNodes:
 
     def __init__(self, folder):
         self.machines, self.folder, self.nodes = namespaces.Machines(4), folder, []
-        self.results, self.places = {}, {}
+        self.results, self.places, self.labels = {}, {}, {}
 
     def add(self, *nodes):
         for node in nodes:
@@ -121,7 +121,8 @@ class SpannedNodes:
         for result in self.results.values():
             for path, config in result.configs.items():
                 objects[path] = {"scope": self.nodes, "instances": dict.fromkeys(self.nodes, up), "config": config}
-        nodes = {node: {"alive": True, "labels": {"osvc_ha_address": self.machines.addresses[node]}} for node in self.nodes}
+        labels = {node: {"osvc_ha_address": self.machines.addresses[node], **self.labels.get(node, {})} for node in self.nodes}
+        nodes = {node: {"alive": True, "labels": labels[node]} for node in self.nodes}
         for node in self.nodes:
             head = {"format": "osvc-ha-snapshot", "version": 1, "local": node, "cluster": {"id": "lab", "name": "lab"}}
             self.put(node, "/root/cluster.json", json.dumps({**head, "nodes": nodes, "objects": objects}))
@@ -136,11 +137,17 @@ class SpannedNodes:
         templates = {one: template_of(one, Host(), "3") for one in ("app", "network", *TEMPLATES)}
         cluster = Cluster("lab", "lab", "n1", {node: Node(node, True) for node in self.nodes}, {}, "3")
         chosen = Choices(namespace=name, agent="3", home="n1", **choices)
+        # The import would see the other projects, and take a free subnet.
+        chosen = chosen._replace(subnet=chosen.subnet or f"172.16.{16 * len(self.results.keys() - {name})}.0/20")
         self.results[name] = imported(read_project([file], (), Host()), chosen, cluster, templates)
         self._write_snapshots()
 
     def set_value(self, path, key, value):
         self.results[path.partition("/")[0]].configs[path]["env"][key] = value
+        self._write_snapshots()
+
+    def set_label(self, node, key, value):
+        self.labels.setdefault(node, {})[key] = value
         self._write_snapshots()
 
     def drive(self, verb, name, node):

@@ -13,7 +13,7 @@ from osvc_ha.systems.dns.state import LOAD_BALANCER, Change, Do, Listing, Owner,
 from .cloudflare_balancer import Balancers
 from .cloudflare_batches import Batches
 from .cloudflare_calls import Calls, Refusal
-from .cloudflare_records import Reading, mark_of, undisturbed
+from .cloudflare_records import HANDED_BACK, Reading, mark_of, undisturbed
 from .cloudflare_zone import ZoneMemory
 from .provider import Wanted, nothing
 
@@ -63,7 +63,7 @@ class Cloudflare:
             raise ApplyError(f"cloudflare: {error}{done}") from error
         if refused:
             raise ApplyError("cloudflare: " + _named(refused, len(changes)))
-        if not any(change.record.type == LOAD_BALANCER for change in changes):
+        if not any(change.record.type == LOAD_BALANCER or change.takes_over or change.hands_back for change in changes):
             self._add(batches.written)
 
     def _write(self, batches: Batches, changes: Sequence[Change]) -> list[tuple[Change, str]]:
@@ -101,7 +101,8 @@ class Cloudflare:
                 raise
             rows = self._rows(self.memory.zone().ident)
         ours, others = self.reading.split(rows)
-        notes = self._unmarked(ours, others)
+        handed_back = {row["id"] for row in rows if row.get("comment") == HANDED_BACK}
+        notes = self._unmarked(ours, [record for record in others if record.ident not in handed_back])
         for record in self.balancers.look() if self._balanced() else ():
             (ours if record.owner is Owner.OURS else others).append(record)
         notes = (self.memory.note, *notes) if self.memory.note else notes

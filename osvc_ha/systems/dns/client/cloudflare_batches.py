@@ -12,7 +12,7 @@ from typing import Any
 from osvc_ha.systems.dns.state import Change, Do, Record
 
 from .cloudflare_calls import NO_SUCH_RECORD, TRIES, Calls, NoAnswer, Refusal
-from .cloudflare_records import batch_of, body, ident_of, record_of, still_to_do
+from .cloudflare_records import batch_of, describe_change, ident_of, record_of, still_to_do
 from .cloudflare_zone import ZoneMemory
 
 EDIT = "Zone.DNS:Edit"
@@ -165,8 +165,8 @@ class Batches:
             if change.do is Do.DELETE:
                 return records.delete(ident, zone_id=zone)
             if change.do is Do.UPDATE:
-                return records.edit(ident, zone_id=zone, **body(change.record))
-            return records.create(zone_id=zone, **body(change.record), comment=self.mark)
+                return records.edit(ident, zone_id=zone, **describe_change(change, self.mark))
+            return records.create(zone_id=zone, **describe_change(change, self.mark))
 
         row: dict[str, Any] | None = self.calls.send(what, EDIT, ask).get("result")
         return None if change.do is Do.DELETE else row

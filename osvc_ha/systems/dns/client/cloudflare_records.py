@@ -18,6 +18,7 @@ MARK = "osvc-ha:"
 # The lowest limit of all plans (developers.cloudflare.com/dns/manage-dns-records/reference/record-attributes). Tags would be the
 # natural mark, but a free zone does not support them (error 9300).
 LONGEST_COMMENT = 100
+HANDED_BACK = "no longer managed by osvc-ha"
 OURS = Owner.OURS
 FOREIGN = Owner.FOREIGN
 PROXIABLE = frozenset({"A", "AAAA", "CNAME"})
@@ -112,6 +113,15 @@ def body(record: Record) -> dict[str, Any]:
     return made
 
 
+def describe_change(change: Change, mark: str) -> dict[str, Any]:
+    """Return the fields of a new or changed record, with a comment if its owner changes."""
+    if change.hands_back:
+        return {**body(change.record), "comment": HANDED_BACK}
+    if change.do is Do.CREATE or change.takes_over:
+        return {**body(change.record), "comment": mark}
+    return body(change.record)
+
+
 def ident_of(change: Change) -> str:
     """Return Cloudflare's id of the record that a change updates or deletes."""
     return change.record.ident or (change.before.ident if change.before is not None else "")
@@ -124,9 +134,9 @@ def batch_of(changes: Iterable[Change], mark: str) -> dict[str, list[dict[str, A
         if change.do is Do.DELETE:
             made.setdefault("deletes", []).append({"id": ident_of(change)})
         elif change.do is Do.UPDATE:
-            made.setdefault("patches", []).append({"id": ident_of(change), **body(change.record)})
+            made.setdefault("patches", []).append({"id": ident_of(change), **describe_change(change, mark)})
         else:
-            made.setdefault("posts", []).append({**body(change.record), "comment": mark})
+            made.setdefault("posts", []).append(describe_change(change, mark))
     return made
 
 

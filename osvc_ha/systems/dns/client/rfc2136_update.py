@@ -97,7 +97,8 @@ def _edit(key: Key, group: Sequence[Change], zone: Zone) -> Edit:
     mark_key = zone.mark_of(key)
     bare = key[1] == "CNAME" and bool(wanted) and not zone.types_at(key[0])
     after = tuple(sorted({**values, **wanted}))
-    return Edit(key, mark_key, zone.values(key), after, ttl, zone.values(mark_key), bool(after), bare)
+    is_marked = bool(after) and not any(change.hands_back for change in group)
+    return Edit(key, mark_key, zone.values(key), after, ttl, zone.values(mark_key), is_marked, bare)
 
 
 def somebody_wrote(edit: Edit, zone: Zone) -> str:
@@ -121,7 +122,9 @@ def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edi
         return f"{type} {name}: too long, because its mark needs a longer name; shorten the name"
     if owner is Owner.OTHER:
         return f"{type} {name}: belongs to another cluster; choose another name, or delete the mark {zone.mark_of(key)[0]} TXT"
-    if owner is not Owner.OURS and (there or owner is Owner.FOREIGN):
+    # Each value has to be one that the plan has seen.
+    taken = {canonical(type, (change.before or change.record).value) for change in group if change.takes_over}
+    if owner is not Owner.OURS and (zone.canonical(key).keys() - taken or owner is Owner.FOREIGN):
         return f"{type} {name}: already exists and is not managed by osvc_ha ({there or 'its mark'}); delete it or choose another name"
     others = zone.types_at(name) if type == "CNAME" else ("CNAME",) if (name, "CNAME") in zone.rrsets else ()
     blocking = [other for other in others if other not in edited]

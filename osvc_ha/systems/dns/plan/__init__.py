@@ -6,7 +6,8 @@ The rules:
    removes it. STOP asks no provider, so a provider that is down delays no failover. A node without the mark does not contact the
    provider. The records stay when the writer stops. Without a majority, START only creates the mark and succeeds: agent 3 restarts a
    resource in `warn`, and a failed start would keep the service off this node after the majority is back.
-2. *Only records with our mark* are changed. An unmarked record that conflicts is reported and left unchanged.
+2. *Only records with our mark* are changed. An unmarked record that conflicts is reported and left unchanged. sites.py has the
+   one exception.
 3. *Missing information deletes nothing.* The records stay, with a note, when a node has no known address, a label cannot be read, a
    service is up nowhere, or a node has not yet reported what it runs.
 4. *A name keeps its last address.* There are two exceptions, both configured by an operator: the wildcard of a node that was
@@ -49,6 +50,12 @@ def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     if actual.listing is None:
         return ()
     return (*desired.problems, *outlook(actual, desired).notes, *actual.listing.notes)
+
+
+def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
+    """Return the names that follow no fault, because nothing is written for them."""
+    blocked = outlook(actual, desired).blocked if actual.listing else ()
+    return tuple(f"nothing is written for {name}, because a record of somebody else is in its way" for name in blocked)
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
@@ -105,7 +112,7 @@ def _refuse_strangers(desired: Desired, change: Change) -> None:
             continue
         if not is_below(record.name, desired.config.domain) or not is_below(record.name, desired.config.zone):
             raise UnsafePlan(f"{record} is outside of the domain {desired.config.domain}; nothing is changed")
-        if record.owner is not Owner.OURS:
+        if record.owner not in (Owner.OURS, Owner.TAKEN):
             raise UnsafePlan(f"{record} is not managed by this cluster; nothing is changed")
 
 
@@ -140,7 +147,7 @@ def _unexplained(
     return vanished + sum(1 for change in moved if key_of(change.record) in nodes)
 
 
-__all__ = ["Outlook", "desired", "facts", "guard", "keys_wanted", "notes", "outlook", "plan", "writer_of"]
+__all__ = ["Outlook", "desired", "facts", "guard", "keys_wanted", "notes", "outlook", "plan", "risks", "writer_of"]
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

@@ -21,6 +21,7 @@ from osvc_ha.systems.dns.state.wanted import Desired, Entry, Key, Kind
 
 from .flapping import Memory, turned
 from .records import ADDRESS, Draft, fill, fill_below, fill_seeds, gives_way
+from .sites import fill_sites
 
 # Conflicts with records that this cluster does not manage: they are reported and left unchanged, and the rest proceeds.
 
@@ -54,6 +55,8 @@ def _allowed(draft: Draft, entry: Entry) -> Entry:
         else:
             draft.note(f"{record} is not written: {blocking} exists and {_whose(blocking)}; delete that one, or choose another name")
     lost = len(allowed) < len(entry.records)
+    if lost and not allowed and not held and entry.kind is not Kind.BELOW:
+        draft.blocked.append(entry.name)
     # The existing record stays when its replacement cannot be written: otherwise the name would have neither.
     return replace(entry, records=tuple(allowed), keep=entry.keep or (lost and not allowed))
 
@@ -112,6 +115,7 @@ class Outlook:
     notes: tuple[str, ...]
     memory: Memory
     entries: tuple[tuple[Key, Entry], ...]
+    blocked: tuple[str, ...] = ()
 
     @property
     def records(self) -> tuple[Record, ...]:
@@ -132,11 +136,13 @@ def outlook(actual: Actual, desired: Desired) -> Outlook:
 def _outlook(actual: Actual, desired: Desired) -> Outlook:
     draft = Draft(actual, desired, turned(actual, desired), actual.listing or Listing(()))
     fill(draft)
+    fill_sites(draft)
     fill_seeds(draft)
     fill_below(draft)
     give_way(draft)
     changes = _changes(draft)
-    return Outlook(changes, tuple(draft.notes), draft.memory, tuple(sorted(draft.entries.items(), key=lambda pair: pair[0])))
+    entries = tuple(sorted(draft.entries.items(), key=lambda pair: pair[0]))
+    return Outlook(changes, tuple(draft.notes), draft.memory, entries, tuple(draft.blocked))
 
 
 def keys_wanted(actual: Actual, desired: Desired) -> tuple[Key, ...]:
@@ -193,6 +199,8 @@ def _compare(draft: Draft, entry: Entry, held: list[Record], lists: _Lists) -> N
         found = wanted.pop((record.type, record.value), None)
         if found is None:
             spare.append(record)
+        elif record.owner is Owner.TAKEN:
+            lists.makes.append((Change(Do.UPDATE, replace(found[0], ident=record.ident), record), f"{record} is taken over: {found[1]}"))
         elif normal(record) != normal(found[0]):
             shall = replace(found[0], ident=record.ident)
             lists.makes.append((Change(Do.UPDATE, shall, record), f"{shall}: {_settings(record)} becomes {_settings(shall)}"))

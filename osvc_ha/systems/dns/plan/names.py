@@ -8,6 +8,7 @@ from dataclasses import replace
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.dns_labels import INGRESS, PREFIX, Asked, names_asked, tcp_services
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.site_names import list_serving_nodes, read_names
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Verb
@@ -45,6 +46,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         alive={name: node.alive for name, node in cluster.nodes.items()},
         publics=publics_of(cluster, config.allow_private),
         wants=_without_proxied_tcp(config, cluster, wants, problems),
+        sites=tuple(_list_sites(config, cluster, {want.name for want in wants})),
         seeds=config.mongo,
         mute=_mute(config, cluster),
         ingress=ingress,
@@ -148,6 +150,16 @@ def _services(config: Config, cluster: Cluster, asked: tuple[Asked, ...], proble
             nodes=tuple((node, f"instance on {node} is up") for node in nodes),
             empty=f"no instance of {request.path} is up",
         )
+
+
+def _list_sites(config: Config, cluster: Cluster, taken: set[str]) -> Iterator[Want]:
+    """A name in another domain is for another service, or for the user."""
+    for path, service in sorted(cluster.objects.items()):
+        for name in (name for name in read_names(service) if is_below(name, config.domain) and name not in taken):
+            taken.add(name)
+            project = path.partition("/")[0]
+            nodes = tuple((node, f"{node} serves {project}") for node in list_serving_nodes(path, cluster))
+            yield Want(name, Kind.SERVICE, config.service_ttl, "", f"no node serves {project}", nodes, asker=f"the project {project}")
 
 
 def _without_doubles(wants: list[Want], problems: list[str]) -> list[Want]:

@@ -28,7 +28,10 @@ Reasons = tuple[tuple[str, str], ...]
 
 @dataclass
 class Draft:
-    """A plan in progress: the inputs, and the entries and notes so far. ours: only records below the configured domain."""
+    """A plan in progress: the inputs, and the entries and notes so far. ours: only records below the configured domain.
+
+    blocked: the wanted names that have no record of ours, because of somebody else's.
+    """
 
     actual: Actual
     desired: Desired
@@ -38,6 +41,7 @@ class Draft:
     notes: list[str] = field(default_factory=list)
     ours: dict[Key, list[Record]] = field(default_factory=dict)
     others: dict[str, list[Record]] = field(default_factory=dict)
+    blocked: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         for record in self.listing.others:
@@ -105,22 +109,23 @@ def _entry(draft: Draft, want: Want) -> Entry:
             return replace(entry, withdrawn=True, whole=silent)
         want = replace(want, follows_ingress=True, nodes=(), empty=f"{silent}, and no ingress node is up ({config.ingress})")
     if want.wildcard_of and config.dead_node == REROUTE and want.wildcard_of in draft.desired.ingress_scope:
-        serving = _ingress(draft, want)
+        serving = choose_ingress(draft, want)
         if serving and want.wildcard_of not in serving:
             want = replace(want, follows_ingress=True, nodes=(), ttl=config.global_ttl)
     if want.fixed:
         reasons = tuple((address, "the VIP") for address in want.fixed)
         return replace(entry, records=_records(draft, want, reasons))
     if want.follows_ingress:
-        chosen = _ingress(draft, want)
+        chosen = choose_ingress(draft, want)
         nodes: Reasons = tuple((node, f"{node} is an ingress node") for node in chosen)
         entry = replace(entry, whole=f"the ingress nodes are {', '.join(chosen)}")
     else:
         nodes = want.nodes
-    return _of_nodes(draft, want, entry, nodes)
+    return enter_nodes(draft, want, entry, nodes)
 
 
-def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
+def enter_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
+    """Return an entry with the addresses of these nodes."""
     found: list[tuple[str, str, str]] = []
     unknown = False
     for node, why in nodes:
@@ -136,7 +141,7 @@ def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
     return replace(entry, records=_records(draft, want, tuple((address, why) for _, address, why in found)), keep=unknown)
 
 
-def _ingress(draft: Draft, want: Want) -> tuple[str, ...]:
+def choose_ingress(draft: Draft, want: Want) -> tuple[str, ...]:
     """Return the ingress nodes for this name.
 
     A node that has just returned waits, unless its address is still published or no other node is left.

@@ -46,11 +46,12 @@ ADDRESS_TYPES = ("A", "AAAA", "CNAME", LOAD_BALANCER)
 
 
 class Owner(Enum):
-    """The owner of a record. OTHER: another cluster's mark. FOREIGN: no mark."""
+    """The owner of a record. OTHER: another cluster's mark. FOREIGN: no mark. TAKEN: it has none, and a change gives it ours."""
 
     OURS = "ours"
     OTHER = "another cluster"
     FOREIGN = "foreign"
+    TAKEN = "taken over"
 
 
 @dataclass(frozen=True, order=True)
@@ -84,6 +85,16 @@ class Change:
     do: Do
     record: Record
     before: Record | None = None
+
+    @property
+    def takes_over(self) -> bool:
+        """It changes a record of the user, which an import has handed to the cluster."""
+        return (self.before or self.record).owner is Owner.TAKEN
+
+    @property
+    def hands_back(self) -> bool:
+        """It leaves a record without our mark."""
+        return self.do is not Do.DELETE and self.record.owner is Owner.FOREIGN
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ written ``_any``. The mark is not at the record's own name, for three reasons: a
 (RFC 4592 4.1), MongoDB drivers reject a seed list with a second TXT, and a CNAME allows no other record.
 
 An RRset is owned as a whole: it has one TTL and is answered as one. A value that somebody adds to an RRset of ours is therefore
-removed again. An existing RRset without a mark is never taken over.
+removed again. An existing RRset without a mark is taken over only for the name of a project.
 """
 
 from __future__ import annotations

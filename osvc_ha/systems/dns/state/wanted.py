@@ -73,6 +73,7 @@ class Desired:
     majority: does this node see a majority of the cluster?
     alive: node -> is its heartbeat heard? ingress: the nodes that take clients, in scope order. ingress_scope: the nodes that could.
     mute: service -> why this node cannot know the members of its replica set.
+    sites: the names of the projects, each with the nodes that serve it.
     unsure: some labels cannot be read, so names that seem unrequested must not be deleted.
     worked_out: the last result of ``outlook``.
     """
@@ -89,6 +90,7 @@ class Desired:
     alive: Mapping[str, bool] = field(default_factory=dict)
     publics: Mapping[str, Publics] = field(default_factory=dict)
     wants: tuple[Want, ...] = ()
+    sites: tuple[Want, ...] = ()
     seeds: tuple[Seedlist, ...] = ()
     mute: Mapping[str, str] = field(default_factory=dict)
     ingress: tuple[str, ...] = ()

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from osvc_ha.cluster.published import STAND_INS
 from osvc_ha.host import Host
 from osvc_ha.machine.routes import SECONDS, run_ip
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.network.config import Config
 from osvc_ha.systems.network.state import Desired
+from osvc_ha.systems.network.state.visitors import RELAYS
 
 MODULE = "br_netfilter"
 SETTINGS = Path("/proc/sys/net/bridge")
@@ -34,7 +34,7 @@ def track_bridge(config: Config, desired: Desired, host: Host) -> None:
     # A visitor of another node comes from the bridge, and not from where the route to it leads.
     _write_setting(Path("/proc/sys/net/ipv4/conf", config.bridge, "rp_filter"), LOOSE)
     # The proxy needs some route to the addresses that it calls, also on a node without a default one. Each project has its own.
-    route = f"route replace {STAND_INS} dev {config.bridge} metric {int(desired.table.subnet.network_address)}"
+    route = f"route replace {RELAYS} dev {config.bridge} metric {int(desired.table.subnet.network_address)}"
     run_ip(host, route, f"link set {config.bridge} type bridge nf_call_iptables 1")
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from osvc_ha.cluster.neighbours import Neighbour
 from osvc_ha.cluster.networks import Port, Table
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.planner.types import Verb
@@ -89,3 +90,4 @@ class Desired:
     hosts: tuple[Restriction, ...] = ()
     mistakes: tuple[str, ...] = ()
     open_ports: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)
+    neighbours: tuple[Neighbour, ...] = ()

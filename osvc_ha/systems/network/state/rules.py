@@ -10,11 +10,12 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_network
 
+from osvc_ha.cluster.neighbours import ALIASES
 from osvc_ha.cluster.networks import EVERYWHERE, MOST_NODES, NODE, ONE, PORT, Member, Table
-from osvc_ha.cluster.published import BRIDGES, PROXY_PORT, list_arriving_rules, list_own_rules
 
-from . import Actual, Closing, Desired, visitors
+from . import Actual, Closing, Desired, neighbours, visitors
 from .servers import assign_resolvers
+from .visitors import BRIDGES, PROXY_PORT
 
 FAMILIES = ("bridge", "inet")
 # An empty chain in each table has this name, and then the checksum of the rules.
@@ -41,6 +42,7 @@ def list_accepted(desired: Desired) -> tuple[str, ...]:
         f"DOCKER -o {bridge} {translated} {mark}",
         # Docker parts its bridges, and our proxy takes no UDP.
         *(f"DOCKER-USER -i {name}+ -o {bridge} -p udp {translated} {mark}" for name in BRIDGES),
+        f"DOCKER-USER {translated} --ctorigdst {ALIASES} {mark}",
         f"DOCKER-USER -p udp -m udp --dport {PORT} {translated} {mark}",
     )
 
@@ -127,6 +129,9 @@ class _Rules:
     def _list_peers(self, *networks: str) -> list[Member]:
         return [member for member in self._members if member.networks.keys() & {*networks}]
 
+    def _spell_callers(self, network: str) -> str:
+        return self._spell(member for member in self._list_peers(network) if member.kind in (ONE, EVERYWHERE))
+
     def _list_reach(self) -> list[str]:
         """The nodes reach each container and each container reaches them, as under Compose."""
         table = self._table
@@ -164,8 +169,9 @@ class _Rules:
         table = self._table
         names = list(self._list_questions())
         desired = self._desired
-        arriving = [rule for address, ports in desired.open_ports.items() for rule in list_arriving_rules(ports, address, table.resolver)]
-        own = [rule for address, ports in desired.open_ports.items() for rule in list_own_rules(ports, address, table.resolver)]
+        to_neighbours = list(neighbours.list_translating_rules(desired, self._spell_callers))
+        arriving = list(visitors.list_arriving_rules(table, desired))
+        own = [*visitors.list_own_rules(table, desired), *neighbours.list_own_rules(table, desired)]
         return {
             "reach": self._list_reach(),
             "enter": [
@@ -173,10 +179,11 @@ class _Rules:
                 f"ip daddr {table.resolver} ct state new iifname {bridge} meta l4proto {{ tcp, udp }} th dport != 53 drop",
                 f'ip saddr {table.subnet} iifname != {{ {bridge}, "lo" }} ct state new drop',
                 *self._list_closed(),
+                *neighbours.list_passing_rules(table, desired, self._spell_callers),
                 *visitors.list_return_rules(table, desired),
                 *(visitors.list_ipv6_rules(table, desired) if 6 in self._actual.versions else ()),
             ],
-            "translate": [_hook("nat", "prerouting", -110), *names, *self._list_fixed(), *self._list_relays()],
+            "translate": [_hook("nat", "prerouting", -110), *names, *self._list_fixed(), *self._list_relays(), *to_neighbours],
             # After Docker's own, so that a container of Compose keeps its port for as long as it runs.
             "publish": [_hook("nat", "prerouting", -90), *arriving, *self._list_hosts()],
             "own": [_hook("nat", "output", -90), *self._list_own_questions(), *own],
@@ -184,12 +191,14 @@ class _Rules:
                 _hook("filter", "forward", -10),
                 f"iifname {bridge} oifname {bridge} ip saddr {table.subnet} ip daddr {table.subnet} goto reach",
                 "ct state established,related accept",
+                *neighbours.list_forwarding_rules(desired),
                 *self._list_shut_in(),
             ],
             "leave": [
                 _hook("nat", "postrouting", 90),
                 *visitors.list_source_rules(table, desired),
                 # The answer has to come back through this node.
+                neighbours.spell_source_rule(table),
                 f"ct status dnat ct original ip daddr {_spell_set(at for one in self._members for at in one.fixed.values())} "
                 f"ip daddr {table.subnet} masquerade",
                 f"ct status dnat {ip} daddr {nodes} udp dport {PORT} masquerade",

@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from osvc_ha.cluster.neighbours import list_names, render_hosts
 from osvc_ha.cluster.networks import STORE, Member, Table
 from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
 
@@ -78,13 +79,13 @@ def render_servers(table: Table, desired: Desired, has_ipv6: bool) -> dict[str, 
 
 def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> dict[str, str]:
     stem = f"dns{port}"
-    rows = list(table.list_names(view.networks, desired.local))
+    rows = list_names(table, view.networks, desired.local, desired.neighbours)
     settings = RESOLVER.format(port=port, address=table.resolver, stem=desired.config.file(stem), pid=PID, hosts=HOSTS, domains=DOMAINS)
     # No question for such a name leaves the node, but those for the names below it do. `domain-needed` covers the names without a dot.
     dotted = sorted({name for _, names in rows for name in names if "." in name})
     return {
         stem + CONF: settings if view.forwards else f"{settings}no-resolv\n",
-        stem + HOSTS: table.render_hosts(view.networks, desired.local),
+        stem + HOSTS: render_hosts(rows),
         stem + DOMAINS: "".join(f"server=/{name}/\nserver=/*.{name}/#\n" for name in dotted),
     }
 

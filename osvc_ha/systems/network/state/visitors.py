@@ -1,4 +1,7 @@
-"""The way of visitors to a published port, and back. Pure. cluster/published.py has the rules that forward them.
+"""The way of visitors to a published port, and back. Pure.
+
+A visitor's packets keep their source, so the container sees who calls. Only the kernel's rules for IPv4 can do that. Other callers come
+through the network's proxy: the node's containers, as with Docker's own proxy, and visitors by IPv6.
 
 A container answers to the gateway of its own node, but the answer has to leave through the node that the visitor has called. So the
 container's node notes which gateway a connection came from, and gives each answer that gateway's hardware address.
@@ -7,20 +10,27 @@ container's node notes which gateway a connection came from, and gives each answ
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv6Address
+from ipaddress import IPv4Network, IPv6Address
 
-from osvc_ha.cluster.networks import PEER_MTU, TCP, Table
-from osvc_ha.cluster.published import PROXY_PORT, STAND_INS
+from osvc_ha.cluster.networks import PEER_MTU, TCP, Port, Table
 
 from . import Desired
 
+# A container sees each visitor by IPv6 at one of these addresses. They were those of the relays between IPv6 and IPv4, and are no longer
+# in use. No allow list has them, and no program takes them for private ones, as some do with every other range that nobody owns.
+RELAYS = IPv4Network("192.88.99.0/24")
+# The beginnings of the names of Docker's bridges, and of ours.
+BRIDGES = ("docker", "br-", "osvc")
+PRIVATE = "{ 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 }"
+# The network's proxy listens at this port, and takes from the kernel which port was called.
+PROXY_PORT = 65000
 # A connection's mark is this and the number of its node. Tailscale and Kubernetes use other bits.
 MARK = 0x6F000000
 HEADERS = 40
 # With the project's subnet at its end, this is where the proxy listens for IPv6. No interface has that address, so nobody can call it.
 HIDDEN = IPv6Address("fd6f:7376:63::")
 # The first addresses of the range had their own uses.
-FIRST_STAND_IN = 3
+FIRST_RELAY = 3
 FRONTEND = """
 frontend containers
     bind {resolver}:{port}
@@ -32,12 +42,42 @@ frontend ipv6
     bind [{hidden}]:{port} transparent
     maxconn 4000
     use_backend port%[dst_port] if {{ src ::1 }}
-    default_backend stand_in
+    default_backend relay
 
-backend stand_in
+backend relay
     tcp-request content set-dst src,ipmask(32,64),crc32,mod({count}),add({first})
     server kernel 0.0.0.0
 """
+
+
+def _list_open(desired: Desired) -> Iterator[tuple[str, Port]]:
+    for address, ports in desired.open_ports.items():
+        yield from ((address, port) for port in ports)
+
+
+def list_arriving_rules(table: Table, desired: Desired) -> Iterator[str]:
+    """Yield the rules that lead what arrives at a published port of this node to its container."""
+    proxy = f"{table.resolver}:{PROXY_PORT}"
+    for address, port in _list_open(desired):
+        called = _spell_called(port, table.resolver)
+        if port.has_version(4) and port.protocol == TCP:
+            # Docker parts its bridges, and a bridge sends no frame back to its sender.
+            yield from (f'{called} iifname "{name}*" ip saddr {PRIVATE} dnat ip to {proxy}' for name in BRIDGES)
+        if port.has_version(4):
+            yield f"{called} dnat ip to {address}:{port.inner}"
+
+
+def list_own_rules(table: Table, desired: Desired) -> Iterator[str]:
+    """Yield the same for what the node's own programs send. One of them is the network's proxy."""
+    for address, port in _list_open(desired):
+        if port.has_version(4):
+            yield f"{_spell_called(port, table.resolver)} dnat ip to {address}:{port.inner}"
+        if port.protocol == TCP:
+            yield f"tcp dport {port.outer} ip daddr {RELAYS} dnat ip to {address}:{port.inner}"
+
+
+def _spell_called(port: Port, resolver: str) -> str:
+    return f"{port.protocol} dport {port.outer} ip daddr != {{ 127.0.0.0/8, {resolver} }} fib daddr type local"
 
 
 def list_return_rules(table: Table, desired: Desired) -> list[str]:
@@ -58,16 +98,16 @@ def list_return_rules(table: Table, desired: Desired) -> list[str]:
 
 def list_ipv6_rules(table: Table, desired: Desired) -> Iterator[str]:
     """Yield the rules that hand visitors by IPv6 to the proxy. Their packets keep their port, so the node's firewall judges that one."""
-    for ports in desired.open_ports.values():
-        for port in (port for port in ports if port.protocol == TCP and port.has_version(6)):
+    for _, port in _list_open(desired):
+        if port.protocol == TCP and port.has_version(6):
             yield f"meta nfproto ipv6 tcp dport {port.outer} fib daddr type local tproxy ip6 to [{_find_hidden(table)}]:{PROXY_PORT}"
 
 
 def list_source_rules(table: Table, desired: Desired) -> Iterator[str]:
     """Yield the rules for the callers that a container does not see as they are."""
-    yield f"ct status dnat ct original ip daddr {STAND_INS} oifname {desired.config.bridge} snat ip to ct original ip daddr"
-    for address, ports in desired.open_ports.items():
-        for port in (port for port in ports if port.protocol != TCP):
+    yield f"ct status dnat ct original ip daddr {RELAYS} oifname {desired.config.bridge} snat ip to ct original ip daddr"
+    for address, port in _list_open(desired):
+        if port.protocol != TCP:
             # A peer would get its answer from the container itself, and not from the address that it has called.
             callers = "" if port.hides_clients else f"ip saddr {table.subnet} "
             yield f"ct status dnat {callers}ct original ip daddr != {table.subnet} ip daddr {address} udp dport {port.inner} masquerade"
@@ -84,8 +124,8 @@ def render_frontends(table: Table, has_ipv6: bool) -> str:
         return ""
     text = FRONTEND.format(resolver=table.resolver, port=PROXY_PORT)
     if has_ipv6:
-        count = STAND_INS.num_addresses - FIRST_STAND_IN - 1
-        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=count, first=int(STAND_INS[FIRST_STAND_IN]))
+        count = RELAYS.num_addresses - FIRST_RELAY - 1
+        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=count, first=int(RELAYS[FIRST_RELAY]))
     targets = {
         port.outer: f"{table.find_address(member, table.nodes[0])}:{port.inner}"
         for member in table.members.values()

@@ -103,8 +103,8 @@ def test_a_container_that_commands_others_by_the_socket_has_to_find_them():
     assert "shop.app" in change.what
 
 
-def test_a_network_that_others_share_or_that_a_setting_names_is_refused():
-    """Other projects lose the first, and the containers get other addresses."""
+def test_a_network_that_a_setting_names_or_a_plain_traefik_serves_is_refused():
+    """The containers get other addresses. Any other shared network goes on."""
     text = """
 services:
   web: {image: shop, networks: [edge, back], environment: {TRUSTED: 10.77.0.0/24}}
@@ -112,4 +112,6 @@ networks:
   edge: {external: true}
   back: {ipam: {config: [subnet: 10.77.0.0/24]}}
 """
-    assert list_keys(text) == ["networks.back.ipam", "networks.edge.external"]
+    assert list_keys(text) == ["networks.back.ipam"]
+    routed = text.replace("image: shop,", "image: shop, labels: {traefik.enable: 'true', traefik.http.routers.web.rule: 'Path(`/`)'},")
+    assert list_keys(routed) == ["networks.back.ipam", "networks.edge.external"]
