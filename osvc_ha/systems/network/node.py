@@ -128,13 +128,15 @@ class Keeper:
         return RESYNC_SECONDS if is_well else AGAIN_SECONDS
 
     def _keep(self, path: str, cluster: Cluster) -> bool:
-        """Return whether the network runs here, and reaches each node on which it runs."""
+        """Return whether the network is here, and reaches each node on which it runs."""
         config = read_config(SYSTEM, cluster.object(path))
         host = self._host
         with self._hosting.take_turn(path):
+            if host.read(config.file(ADDRESSES)) is None and host.read(config.file(STARTED)) is None:
+                return False
             if host.read(config.file(STARTED)) is None:
                 self._follow_ports(config, cluster)
-                return False
+                return True
             self._write_file(config.file(DETOURS), self._detours)
             reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: LOG.info("%s: %s", path, step.line))
             unreached = find_unreached_nodes(path, cluster)
@@ -143,8 +145,6 @@ class Keeper:
 
     def _follow_ports(self, config: Config, cluster: Cluster) -> None:
         """A stop leaves the rules, so a drained node still serves. But they may not keep a port that Compose needs back."""
-        if self._host.read(config.file(ADDRESSES)) is None:
-            return
         desired = SYSTEM.desired(config, cluster, Verb.PROVISION)
         actual = SYSTEM.observe(config, cluster, self._host)
         if desired.table and actual.rules and cluster.local in actual.addresses:

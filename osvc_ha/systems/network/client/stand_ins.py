@@ -79,7 +79,7 @@ def _list_inputs(cluster: Cluster) -> object:
     joined = [(entry["Id"], (entry.get("NetworkSettings") or {}).get("Networks") or {}) for entry in entries if "Id" in entry]
     attached = [one for one in joined if not projects.keys().isdisjoint(one[1])]
     wanted = [list(list_stand_ins(network, [], cluster)) for network in projects] if attached else []
-    return projects, attached, wanted, cluster.node(cluster.local).labels.get(LABEL)
+    return projects, attached, wanted, [node.labels.get(LABEL) for node in cluster.nodes.values()]
 
 
 class Keeper:
