@@ -51,6 +51,8 @@ CADDYFILE = f"""{{
     reverse_proxy pages:80
 }}
 """
+BUILD_CADDY = """cd $(mktemp -d); chmod 755 .; mkdir tmp; cat >caddy; chmod +x caddy
+cp -L --parents /lib*/ld-linux* .; tar -c . | docker import - caddy:2"""
 EDGE = {"edge": {"external": True}}
 MOUNTS = ["./Caddyfile:/etc/caddy/Caddyfile:ro", "./ca.pem:/etc/caddy/ca.pem:ro", "data:/data"]
 RUN = {"command": "/caddy run --config /etc/caddy/Caddyfile", "environment": {"XDG_DATA_HOME": "/data", "HOME": "/tmp"}}
@@ -144,8 +146,7 @@ class Visitors:
             self.set_up_node(node)
             self.put(node, "/etc/osvc_ha/credentials/tsig", f"hmac-sha256:{KEY}:{SECRET}\n")
             self.lab.shell(node, f"om node config update --set labels.osvc_ha_public_address={address_of(node)}")
-        image = "cd $(mktemp -d); chmod 755 .; mkdir tmp; cat >caddy; chmod +x caddy; tar -c . | docker import - caddy:2"
-        self.lab.shell("n1", image, given=CADDY.read_bytes())
+        self.lab.shell("n1", BUILD_CADDY, given=CADDY.read_bytes())
         self.lab.shell("n1", f"{BUILD.format(version=1, name='pages:1')}; docker network create edge")
         self.put("n1", "/srv/front/Caddyfile", CADDYFILE)
         self.put("n1", "/srv/front/ca.pem", (HOME / "ca.pem").read_text())

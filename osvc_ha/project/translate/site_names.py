@@ -55,6 +55,8 @@ def _find_obstacle(groups: Sequence[Group], traefiks: Sequence[Sections], home: 
         ports = _list_public_ports(container)
         if ports & WEB_PORTS or (ports and not has_other_entry):
             return f"only {home} would answer, because {container.name} stays there; let it move first"
+    if not traefiks and not any(container.fields.get("ports") for group in groups for container in group.containers):
+        return "the project publishes no port; give that name to the project of its proxy"
     return None
 
 

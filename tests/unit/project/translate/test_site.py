@@ -64,7 +64,9 @@ def test_a_wrong_name_is_refused(text):
 
 
 def test_no_name_leads_to_nodes_that_would_not_answer():
-    """The proxy stays on one node."""
+    """The proxy stays on one node, or belongs to another project."""
+    with pytest.raises(ConfigError, match="give that name to the project of its proxy"):
+        convert_resolved({"web": {}}, name=(SHOP,))
     assert convert_resolved({"traefik": TRAEFIK, "web": route(f"Host(`{SHOP}`)")}, keep=("traefik",)).network.names == []
     with pytest.raises(ConfigError, match="only n1 would answer, because caddy stays there"):
         convert_resolved({"caddy": {**CADDY, "devices": ["/dev/dri:/dev/dri"]}}, name=(SHOP,))
