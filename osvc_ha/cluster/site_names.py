@@ -9,6 +9,9 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import is_address
+from osvc_ha.cluster.bindings import beside
+from osvc_ha.cluster.imported import DIGEST
+from osvc_ha.cluster.networks import EVERYWHERE, ONE, list_tables
 from osvc_ha.cluster.our_resources import list_traefiks, values_of
 from osvc_ha.cluster.types import Cluster, Object
 
@@ -50,7 +53,17 @@ def list_serving_nodes(path: str, cluster: Cluster) -> tuple[str, ...]:
     """Return the nodes that take a project's visitors now: its network runs there, and its Traefik if it has one."""
     namespace = path.partition("/")[0]
     needed = [cluster.objects[path], *(one for one in list_traefiks(cluster) if one.path.startswith(f"{namespace}/"))]
+    if _is_being_imported(path, cluster):
+        return ()
     return tuple(node for node in cluster.alive() if all(node in one.placed() and not one.instances[node].leaving for one in needed))
+
+
+def _is_being_imported(path: str, cluster: Cluster) -> bool:
+    """The network starts while Compose still serves, and the import may yet fail. The applications get their version when it counts."""
+    table = list_tables(cluster).get(path)
+    members = table.members.values() if table else ()
+    paths = {beside(path, member.service) for member in members if member.kind in (ONE, EVERYWHERE)}
+    return bool(paths) and not any(DIGEST in cluster.objects[one].env for one in paths & cluster.objects.keys())
 
 
 def find_writer(name: str, cluster: Cluster) -> str | None:

@@ -8,9 +8,10 @@ from osvc_ha.admin.audit.findings import make_report
 from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.cli.serving import judge_names
+from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.neighbours import LABEL, list_neighbours
 from osvc_ha.cluster.networks import Port, read_table
-from osvc_ha.cluster.site_names import describe_names
+from osvc_ha.cluster.site_names import describe_names, list_serving_nodes
 from osvc_ha.cluster.types import Node, Object
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.translate.renaming import OVERRIDE
@@ -115,6 +116,17 @@ def test_a_project_is_not_called_protected_while_its_name_leads_to_one_node(addr
     findings = [finding for finding in audit(cluster, resolved={SHOP: addresses}).findings if SHOP in finding.cause]
     expected = [("stops", ("shop/svc/caddy",), (lost,))] if lost else [("unchecked", (), ())] * (state == "serving")
     assert [finding[:3] for finding in findings] == expected
+
+
+def test_no_node_gets_a_name_before_the_import_counts():
+    """Compose serves on one node until then, and again after a failure."""
+    result = convert_resolved({"caddy": CADDY}, name=(SHOP,))
+    cluster = deploy(result, down=("n2",))
+    caddy = cluster.objects["shop/svc/caddy"]
+    held = replace(caddy, config={**caddy.config, "env": {key: value for key, value in caddy.env.items() if key != DIGEST}})
+    network = {result.network.path: cluster.objects[result.network.path]}
+    for objects, nodes in ((network, ()), ({**network, held.path: held}, ()), (cluster.objects, ("n1", "n3"))):
+        assert list_serving_nodes(result.network.path, replace(cluster, objects=objects)) == nodes
 
 
 def test_a_published_port_is_forwarded_and_no_other_project_gets_it():
