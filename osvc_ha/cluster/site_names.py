@@ -18,6 +18,9 @@ from osvc_ha.cluster.types import Cluster, Object
 # In the [env] of a project's network service.
 LABEL = "osvc.site.names"
 NAME = re.compile(r"(?=.{1,253}\Z)(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{1,62}")
+# Traefik 2 takes several names in one matcher. A `!` turns a matcher round.
+MATCHER = re.compile(r"(?<![!\w])Host(?:SNI)?\(([^)]*)\)")
+QUOTED = re.compile(r"[`\"]([^`\"]+)[`\"]")
 # No DNS provider has these.
 LOCAL_ENDS = (".localhost", ".local", ".internal", ".invalid")
 # A resolver is asked for this name below a wildcard.
@@ -42,6 +45,12 @@ def spell_name(text: str) -> str | None:
         if NAME.fullmatch(name) and not name.endswith(LOCAL_ENDS):
             return name
     return None
+
+
+def list_rule_names(rule: str) -> Iterator[str]:
+    """Yield the host names in a rule of Traefik, as they are written."""
+    for names in MATCHER.findall(rule):
+        yield from QUOTED.findall(names)
 
 
 def read_names(service: Object) -> tuple[str, ...]:

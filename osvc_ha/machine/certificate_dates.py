@@ -92,17 +92,17 @@ def _parse_der(der: bytes, source: str, remedy: str) -> Certificate:
     fields = (content for tag, content in _split_der(_unwrap_der(_unwrap_der(der))) if tag != VERSION)
     _serial, _algorithm, issuer, validity, subject, _key, *extensions = fields
     (begins, _), (ends, date) = (_parse_time(*element) for element in _split_der(validity))
-    name = _unwrap_der(subject.partition(COMMON_NAME)[2]) or _find_host_name(b"".join(extensions))
-    printable = "".join(filter(str.isprintable, name[:253].decode(errors="replace")))
-    return Certificate(printable or "without a name", begins, ends, date, subject, issuer, source, remedy)
+    hosts = tuple(_list_host_names(b"".join(extensions)))
+    name = _unwrap_der(subject.partition(COMMON_NAME)[2]).decode(errors="replace") or next(iter(hosts), "")
+    printable = "".join(filter(str.isprintable, name[:253]))
+    return Certificate(printable or "without a name", begins, ends, date, subject, issuer, source, remedy, hosts=hosts)
 
 
-def _find_host_name(extensions: bytes) -> bytes:
+def _list_host_names(extensions: bytes) -> Iterator[str]:
     for _, extension in _split_der(_unwrap_der(extensions)):
         if extension.startswith(ALT_NAMES):
             *_, (_, names) = _split_der(extension)
-            return next((name for tag, name in _split_der(_unwrap_der(names)) if tag == HOST_NAME), b"")
-    return b""
+            yield from (name.decode(errors="replace") for tag, name in _split_der(_unwrap_der(names)) if tag == HOST_NAME)
 
 
 def _parse_time(tag: int, digits: bytes) -> tuple[float, str]:

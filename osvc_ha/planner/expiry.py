@@ -19,7 +19,7 @@ class Certificate(NamedTuple):
     """Describes a certificate in use. begins, ends: seconds since the epoch. date: the end, for people.
 
     name: its common name, or its first host name. subject, issuer: in DER. source: the file or the server that has it.
-    owner: its service, in a list for several services.
+    owner: its service, in a list for several services. hosts: all of its host names.
     """
 
     name: str
@@ -31,6 +31,7 @@ class Certificate(NamedTuple):
     source: str = ""
     remedy: str = REPLACE
     owner: str = ""
+    hosts: tuple[str, ...] = ()
 
     @property
     def warns_from(self) -> float:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import PurePath
 from typing import NamedTuple
 
+from osvc_ha.cluster.challenges import find_entry_points
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.conventions import OLDEST_TRAEFIK, TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_OPTION
 from osvc_ha.cluster.imported import DIGEST, PROJECT
@@ -177,6 +178,7 @@ class _Draft:
         secure = self._choose_secure(addresses)
         ports.setdefault(secure, 443)
         options = dict(self._carry_settings(addresses, secure))
+        self._note_challenges(options)
         env = {
             **template["env"],
             "domain": DOMAIN,
@@ -267,15 +269,21 @@ class _Draft:
                 raise Kept(f"the agents would change the characters of its setting {name}")
             elif not ADDRESS.match(name) and lower != "configfile" and not self._is_bare_section(lower, value):
                 yield name, f"{value},{TRAEFIK_NODES}" if re.fullmatch(r"entrypoints\..*\.trustedips", lower) else value
-            if challenge := re.match(r"certificatesresolvers\.([^.]+)\.acme\.(http|tls)challenge", lower):
-                how = "only the node that a name points to can renew its certificate; use a DNS challenge, which works on every node"
-                self._keys.note(f"settings.certificatesresolvers.{challenge[1]}", REFUSED, how)
         for name, address in addresses.items():
             if name != secure:
                 yield f"entryPoints.{name}.address", address
             setting = f"entryPoints.{name}.forwardedHeaders.trustedIPs"
             if not address.endswith("/udp") and not self.get(setting):
                 yield setting, TRAEFIK_NODES
+
+    def _note_challenges(self, options: Mapping[str, str]) -> None:
+        for resolver, entry_point in find_entry_points(options).items():
+            key = f"settings.certificatesresolvers.{resolver}"
+            if entry_point:
+                self._keys.note(key, CHANGED, f"osvc_ha orders each certificate once for all nodes, by an HTTP challenge at {entry_point}")
+            else:
+                remedy = "publish port 80, and give the resolver a storage that no other one has; or use a DNS challenge"
+                self._keys.note(key, REFUSED, f"only the node that a name points to could renew its certificate; {remedy}")
 
     def _is_bare_section(self, lower: str, value: str) -> bool:
         """Does a setting only switch its section on? It would replace what the section has."""

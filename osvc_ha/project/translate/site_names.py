@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from osvc_ha.cluster.site_names import spell_name
+from osvc_ha.cluster.challenges import find_entry_points
+from osvc_ha.cluster.site_names import list_rule_names, spell_name
 from osvc_ha.cluster.types import Sections
 from osvc_ha.planner.errors import ConfigError
 
@@ -15,10 +16,6 @@ from .project import NO, Choices
 from .ties import LOOPBACK
 
 RULE = re.compile(r"(?i)traefik\.(?:http|tcp)\.routers\.[^.]+\.rule\Z")
-# Traefik 2 takes several names in one matcher. A `!` turns a matcher round.
-MATCHER = re.compile(r"(?<![!\w])Host(?:SNI)?\(([^)]*)\)")
-QUOTED = re.compile(r"[`\"]([^`\"]+)[`\"]")
-CHALLENGE = re.compile(r"(?i)\.acme\.(http|tls)challenge")
 WEB_PORTS = {"80", "443"}
 
 
@@ -42,14 +39,13 @@ def list_site_names(groups: Sequence[Group], proxy: Container | None, traefiks: 
 
 def _list_routed(container: Container) -> Iterator[str]:
     for rule in (value for label, value in container.labels.items() if RULE.match(label) and container.is_routed):
-        for names in MATCHER.findall(rule):
-            yield from QUOTED.findall(names)
+        yield from list_rule_names(rule)
 
 
 def _find_obstacle(groups: Sequence[Group], traefiks: Sequence[Sections], home: str) -> str | None:
     """Return why a name may not lead to all nodes, with the remedy."""
-    if any(CHALLENGE.search(config["env"].get("options", "")) for config in traefiks if "env" in config):
-        return "Traefik could renew no certificate for a name that leads to several nodes; give it a DNS challenge"
+    if any(None in find_entry_points(_list_settings(config)).values() for config in traefiks):
+        return "Traefik could renew no certificate for a name that leads to several nodes; publish its port 80, or give it a DNS challenge"
     has_other_entry = bool(traefiks) or any(_list_public_ports(one) for group in groups if not group.pinned for one in group.containers)
     for container in (container for group in groups if group.pinned for container in group.containers):
         ports = _list_public_ports(container)
@@ -58,6 +54,12 @@ def _find_obstacle(groups: Sequence[Group], traefiks: Sequence[Sections], home: 
     if not traefiks and not any(container.fields.get("ports") for group in groups for container in group.containers):
         return "the project publishes no port; give that name to the project of its proxy"
     return None
+
+
+def _list_settings(traefik: Sections) -> dict[str, str]:
+    env = traefik.get("env", {})
+    options = dict(word.removeprefix("--").partition("=")[::2] for word in env.get("options", "").split())
+    return {"entryPoints.web.address": f":{env.get('http_port', '')}", **options} if env.get("http_port") != "0" else options
 
 
 def _list_public_ports(container: Container) -> set[str]:

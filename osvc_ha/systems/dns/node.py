@@ -2,26 +2,34 @@
 
 The writer takes a lost node out of the records at once. When the writer's own node is lost, its service needs as long to move as any
 other. So the next node deletes the lost node's addresses meanwhile, once, and changes nothing else.
+Each node also fetches the credentials that it lacks.
 """
 
 from __future__ import annotations
 
 import logging
+import os
 import threading
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 
 from osvc_ha.agents.jobs.hosting import Hosting
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.peers import Peer, Unreached, answerable
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Plan, Verb
 
 from . import SYSTEM
+from .config import Config
 from .state import Do, change_of
 
 LOG = logging.getLogger("osvc_ha.dns")
 AGAIN_SECONDS = 3.0
+FETCH_SECONDS = 60.0
 
 
 def list_writers(cluster: Cluster) -> dict[str, tuple[str, ...]]:
@@ -77,6 +85,50 @@ class Deputy:
         return True
 
 
+def _locate_credentials(config: Config) -> Path | None:
+    file = config.tsig_key_file if config.provider == "rfc2136" else config.token_file
+    return Path(file) if file else None
+
+
+@answerable
+def read_credentials(host: Host, path: str) -> str | None:
+    """Return the token or the key of a DNS service; None if this node lacks it too."""
+    file = _locate_credentials(read_config(SYSTEM, Source(None, "", host).read().object(path)))
+    return host.read(file) if file else None
+
+
+def fetch_credentials(path: str, cluster: Cluster, host: Host) -> bool:
+    """Get a service's token or key from another node, so that a person gives it to only one. Return whether this node has it."""
+    file = _locate_credentials(read_config(SYSTEM, cluster.object(path)))
+    if file is None or cluster.local not in cluster.object(path).scope or os.path.lexists(file):
+        return True
+    for node in (node for node in cluster.alive() if node != cluster.local):
+        with suppress(Unreached):
+            if text := Peer(node, False, host).ask(read_credentials, path):
+                host.replace(file, text, 0o600, 0o700)
+                LOG.info("%s: %s is copied from %s", path, file, node)
+                return True
+    return False
+
+
+def keep_credentials(hosting: Hosting) -> None:
+    """Work until the node process ends."""
+    woken = threading.Event()
+    hosting.ended.then(woken.set)
+    with hosting.feed.waking(
+        woken.set, lambda cluster: (cluster.alive(), [cluster.objects[path].config for path in list_writers(cluster)])
+    ):
+        while not hosting.ended.is_set():
+            woken.clear()
+            cluster = hosting.feed.last_settled
+            try:
+                is_done = cluster is not None and all([fetch_credentials(path, cluster, hosting.host) for path in list_writers(cluster)])
+            except HaError as error:
+                LOG.warning("the credentials of a DNS service are not copied: %s", error)
+                is_done = False
+            woken.wait(None if is_done else FETCH_SECONDS)
+
+
 def run_deputy(hosting: Hosting) -> None:
     """Work until the node process ends."""
     deputy = Deputy(hosting.host)
@@ -89,4 +141,4 @@ def run_deputy(hosting: Hosting) -> None:
             woken.wait(AGAIN_SECONDS if cluster is None or deputy.attend(cluster) else None)
 
 
-TASKS = {"deputy": run_deputy}
+TASKS = {"deputy": run_deputy, "credentials": keep_credentials}

@@ -31,7 +31,8 @@ def find_certificates(config: Config, cluster: Cluster, host: Host) -> Iterator[
     copy = str(config.file(CERTIFICATE))
     yield from _parse_inline(read_regular(copy, host), copy, "this is the last good copy, so check tls_cert")
     for resolver in acme.find_resolvers(read_regular(str(config.file(SETTINGS)), host), config, cluster):
-        yield from acme.read_issued(resolver, f"ACME has not renewed it, and the errors are in {name_log(config)}", host)
+        log = "the node process's log on the first node" if resolver.ordering else name_log(config)
+        yield from acme.read_issued(resolver, f"ACME has not renewed it, and the errors are in {log}", host)
     for folder, _, names in os.walk(config.file(TRAEFIK_DYNAMIC)):
         for name in sorted(names):
             if name.endswith((".yml", ".yaml", ".toml")) and not name.startswith("osvc_ha"):

@@ -10,6 +10,7 @@ Theory.
    The pauses grow to a day: Let's Encrypt allows five failures an hour, and in the long run one a day.
 4. *What ACME has issued stays*, also after unprovisioning: a CA limits how often it issues the same names.
 5. *A start serves only certificates of the configured CA.* Those of another CA are set aside, and come back with that CA.
+6. *A resolver with an HTTP or TLS challenge is ours to run*: client/sharing.py.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from .state import (
     API,
     CERTIFICATE,
     ENVIRONMENT,
+    ISSUED,
     MARK,
     SETTINGS,
     Actual,
@@ -59,7 +61,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
         return tuple(_stop(actual, desired))
     if desired.verb is Verb.FOLLOW:
-        return (*_follow(actual, desired), *_restore_login(actual, desired)) if actual.pid else ()
+        serving = () if actual.is_served else (_serve(actual),)
+        return (*_follow(actual, desired), *_restore_login(actual, desired), *serving) if actual.pid else ()
     return tuple(_start(actual, desired))
 
 
@@ -76,11 +79,18 @@ def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
         for name, text in _wanted(actual, desired).items():
             if actual.files.get(name) != text:
                 yield Step("write", name, f"{desired.config.file(name)} differs from the keywords", payload=text)
+        is_switched = any(store.resolver.ordering and (store.has_staging or not store.settled) for store in actual.stores)
+        if is_switched or not actual.is_served:
+            yield _serve(actual)
     if desired.verb is Verb.START and not actual.answers:
         if desired.config.launch and not actual.pid:
             yield Step("launch", "traefik", "Traefik does not run")
         else:
             yield Step("await", "traefik", f"Traefik does not answer at {desired.config.api}")
+
+
+def _serve(actual: Actual) -> Step:
+    return Step("serve", ISSUED, "Traefik lacks certificates that osvc_ha has stored", context=[store.resolver for store in actual.stores])
 
 
 def _wanted(actual: Actual, desired: Desired) -> dict[str, str]:
@@ -149,6 +159,7 @@ def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
     if actual.unissued is not None:
         remedy = f"errors are in {name_log(config)}, and a restart orders again at once"
         found.append(f"ACME has not issued a certificate for *.{config.domain} yet; {remedy}")
+    found += (f"the last order for {names} has failed, and is repeated: {why}" for names, why in actual.refusals.items())
     for store in actual.stores:
         if store.has_staging or (store.names and store.origin != store.resolver.server):
             found.append(f"{store.resolver.storage} has certificates that are not from {store.resolver.server}; {RESTART}")

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from osvc_ha.cluster.challenges import find_entry_points
 from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_LOGIN_FILE, TRAEFIK_LOGIN_LINE, TRAEFIK_NODES, TRAEFIK_TLS
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
@@ -24,11 +25,18 @@ SETTINGS = "traefik.yml"
 ENVIRONMENT = "environment"
 CERTIFICATE = TRAEFIK_TLS
 API = f"{TRAEFIK_DYNAMIC}/{TRAEFIK_LOGIN_FILE}"
-WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE, API)
+ISSUED = f"{TRAEFIK_DYNAMIC}/osvc_ha_issued.yml"
+CHALLENGES = f"{TRAEFIK_DYNAMIC}/osvc_ha_challenges.yml"
+WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE, API, ISSUED, CHALLENGES)
+# At the end of the settings, before the resolvers that osvc_ha runs in Traefik's place. Traefik takes that line for a comment.
+SHARED = "# osvc_ha runs these: "
+# The highest that Traefik lets a router have on every architecture. A redirection's is higher, unless it is set.
+HIGHEST_PRIORITY = 2**31 - 1001
 LOG = "traefik.log"
 STORE = "acme.json"
 RESOLVER = "acme"
 LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
+CHALLENGE_PATH = re.compile(r"/\.well-known/acme-challenge/[\w-]+", re.ASCII)
 RETRY = re.compile(r"osvc-ordered-\d+-(\d{1,6})")
 ADDRESS = re.compile(r"entrypoints\.([^.]+)\.address\Z", re.IGNORECASE)
 # The name of the OpenSVC service, else that of the Compose service, else the container's.
@@ -42,12 +50,25 @@ class Given(NamedTuple):
     trouble: str = ""
 
 
+class Ordering(NamedTuple):
+    """Says how osvc_ha orders for a resolver. entry_point, port: for the challenges. root: the file of a private CA's."""
+
+    entry_point: str
+    port: int
+    email: str = ""
+    key_type: str = ""
+    root: str = ""
+    eab_kid: str = ""
+    eab_hmac: str = ""
+
+
 class Resolver(NamedTuple):
-    """Describes one of Traefik's ACME resolvers. server: the URL of its CA. storage: its file."""
+    """Describes an ACME resolver. server: the URL of its CA. storage: its file. ordering: None where Traefik runs it."""
 
     name: str
     server: str
     storage: str
+    ordering: Ordering | None = None
 
 
 class AcmeStorage(NamedTuple):
@@ -71,6 +92,7 @@ class Actual:
     given: name -> what it should be by the operator's files. engine: is the container engine's socket there?
     unissued: seconds since a certificate was last ordered; None when ACME has issued one, or is not used. now: seconds since the epoch.
     stores: those of the running Traefik, or of its next start. refused: its version, if the engine refuses its API.
+    is_served: Traefik has the certificates that osvc_ha has stored. refusals: the names of each order that has failed here -> why.
     """
 
     pid: int = 0
@@ -82,6 +104,8 @@ class Actual:
     now: float = 0.0
     stores: tuple[AcmeStorage, ...] = ()
     refused: str | None = None
+    is_served: bool = True
+    refusals: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -139,7 +163,25 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
             "dnsChallenge": {"provider": config.acme_provider},
             **({"caServer": config.acme_server} if config.acme_server else {}),
         }
-    return _text(_listed(_nested((*flat.items(), *((name, _expand(name, value, addresses)) for name, value in config.options)))))
+    return _part_resolvers([*flat.items(), *((name, _expand(name, value, addresses)) for name, value in config.options)])
+
+
+def _part_resolvers(pairs: list[tuple[str, Any]]) -> str:
+    """Return the text of these settings, with the resolvers that osvc_ha runs in a comment."""
+    settings = {name: value for name, value in pairs if isinstance(value, str)}
+    entry_points = {name: entry for name, entry in find_entry_points(settings).items() if entry}
+    starts = tuple(f"certificatesresolvers.{name}." for name in entry_points)
+    own = [pair for pair in pairs if not pair[0].lower().startswith(starts)]
+    shared = [pair for pair in pairs if pair[0].lower().startswith(starts)]
+    lower = {name.lower(): value for name, value in settings.items()}
+    for name, entry in entry_points.items():
+        port = lower[f"entrypoints.{entry.lower()}.address"].removesuffix("/tcp").rpartition(":")[2]
+        shared += [(f"certificatesResolvers.{name}.{key}", value) for key, value in (("entry", entry), ("port", port))]
+        redirection = f"entryPoints.{entry}.http.redirections.entryPoint"
+        if f"{redirection}.to".lower() in lower and f"{redirection}.priority".lower() not in lower:
+            own.append((f"{redirection}.priority", HIGHEST_PRIORITY - 1))
+    text = _text(_listed(_nested(own)))
+    return f"{text}{SHARED}{json.dumps(_nested(shared))}\n" if shared else text
 
 
 def _expand(name: str, value: str, addresses: Sequence[str]) -> Any:
@@ -161,6 +203,20 @@ def certificate_text(certificate: str, key: str) -> str:
     """
     pair = {"certFile": certificate, "keyFile": key}
     return _text({"tls": {"certificates": [pair], "stores": {"default": {"defaultCertificate": pair}}}})
+
+
+def render_certificates(pairs: Sequence[tuple[str, str]]) -> str:
+    """Return the dynamic configuration with these certificates and their keys."""
+    return _text({"tls": {"certificates": [{"certFile": chain, "keyFile": key} for chain, key in pairs]}})
+
+
+def render_challenge_router(entry_point: str, paths: Sequence[str], url: str) -> str:
+    """Return the dynamic configuration that passes the challenges of one order to a URL. A path that is no challenge is left out."""
+    rule = " || ".join(f"Path(`{path}`)" for path in paths if CHALLENGE_PATH.fullmatch(path))
+    router = {"entryPoints": [entry_point], "rule": rule, "priority": HIGHEST_PRIORITY, "service": "osvc-challenges"}
+    return _text(
+        {"http": {"routers": {"osvc-challenges": router}, "services": {"osvc-challenges": {"loadBalancer": {"servers": [{"url": url}]}}}}}
+    )
 
 
 def render_api_router(login: str) -> str:
@@ -202,10 +258,19 @@ def parse_document(text: str) -> dict[str, Any]:
 
 def parse_resolvers(settings: str) -> Iterator[Resolver]:
     """Yield the ACME resolvers of a static configuration, with Traefik's defaults."""
-    resolvers = _lower_keys(parse_document(settings)).get("certificatesresolvers")
-    for name, resolver in resolvers.items() if isinstance(resolvers, dict) else ():
-        if acme := _lower_keys(_lower_keys(resolver).get("acme")):
-            yield Resolver(name, str(acme.get("caserver") or LETS_ENCRYPT), str(acme.get("storage") or STORE))
+    for text in settings.split(SHARED, 1):
+        resolvers = _lower_keys(parse_document(text)).get("certificatesresolvers")
+        for name, resolver in resolvers.items() if isinstance(resolvers, dict) else ():
+            if acme := _lower_keys(_lower_keys(resolver).get("acme")):
+                ordering = _parse_ordering(resolver, acme) if str(resolver.get("port")).isdecimal() else None
+                yield Resolver(name, str(acme.get("caserver") or LETS_ENCRYPT), str(acme.get("storage") or STORE), ordering)
+
+
+def _parse_ordering(resolver: Mapping[str, Any], acme: Mapping[str, Any]) -> Ordering:
+    binding = _lower_keys(acme.get("eab"))
+    root = str(acme.get("cacertificates", "")).partition(",")[0]
+    texts = (acme.get("email", ""), acme.get("keytype", ""), root, binding.get("kid", ""), binding.get("hmacencoded", ""))
+    return Ordering(str(resolver.get("entry")), int(resolver["port"]), *map(str, texts))
 
 
 def _lower_keys(section: Any) -> dict[str, Any]:

@@ -80,6 +80,17 @@ def test_a_lost_writer_leaves_the_records_before_its_service_has_moved(stage, se
     assert (sorted(server.ask(SHOP, "A")), server.ask(f"redis.{ZONE}", "A")) == (ALL[1:], [PUBLIC["n1"]])
 
 
+def test_a_node_behind_nat_is_in_no_record_and_holds_up_no_change(server, tmp_path):
+    """It has no public address."""
+    write_by_hand(server, (SHOP, "A", PUBLIC["n2"]))
+    stage = Stage(server, tmp_path, names=SHOP, behind_nat=("n3",))
+    stage.resource("n1").do(Verb.START)
+    assert sorted(server.ask(SHOP, "A")) == ALL[:2]
+    stage.dead = ("n2",)
+    stage.follow("n1")
+    assert server.ask(SHOP, "A") == ALL[:1]
+
+
 def test_a_node_without_a_majority_withdraws_nobody(stage, server):
     """It may be the one that is cut off."""
     stage.names = SHOP

@@ -37,12 +37,14 @@ class Stage:
     dead: tuple[str, ...] = ()
     names: str = ""
     serving: tuple[str, ...] = NODES
+    behind_nat: tuple[str, ...] = ()
     keywords: Mapping[str, str] = field(default_factory=dict)
     hosts: dict[str, Host] = field(default_factory=lambda: {node: Host() for node in NODES})
 
     def cluster(self, local: str) -> Cluster:
         """As that node sees it."""
         nodes = {node: Node(node, node not in self.dead, labels={"osvc_ha_public_address": PUBLIC[node]}) for node in NODES}
+        nodes.update({node: replace(nodes[node], labels={}) for node in self.behind_nat})
         env = {"env": {"osvc.dns.name": "redis", "osvc.dns.target": "instance"}}
         objects = {DNS: self._service(DNS, self.writer), REDIS: replace(self._service(REDIS, self.redis), config=env)}
         objects[MONGO] = self._service(MONGO, *self.mongo)

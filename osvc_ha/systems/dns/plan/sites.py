@@ -41,7 +41,9 @@ def _lead_to_nodes(records: Sequence[Record], draft: Draft) -> bool:
 def _draft_entry(want: Want, held: Sequence[Record], draft: Draft) -> Entry:
     # The ingress nodes are not frozen, and have been back for a while.
     fit = choose_ingress(draft, want) if draft.desired.ingress_scope else ()
-    nodes = tuple(pair for pair in want.nodes if pair[0] in fit) or want.nodes
+    # A node behind NAT has no public address, and may not keep the others from following a fault.
+    reached = tuple(pair for pair in want.nodes if draft.addresses(pair[0]))
+    nodes = tuple(pair for pair in reached if pair[0] in fit) or reached
     want = replace(want, proxied=any(record.proxied for record in held))
     whole = f"the nodes that serve it are {', '.join(node for node, _ in nodes)}"
     entry = enter_nodes(draft, want, Entry(want.name, ADDRESS, want.kind, whole=whole), nodes)

@@ -42,7 +42,8 @@ from osvc_ha.systems.traefikd.state import (
     render_api_router,
 )
 
-from . import acme
+from . import acme, shared
+from .refusals import read_refusals
 
 # Reads and checks the certificate and the DNS provider's credentials. No message holds a word of them.
 
@@ -118,7 +119,12 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     stores = tuple(acme.read_store(resolver, config, host) for resolver in acme.find_resolvers(settings, config, cluster))
     version = _ask_own_version(config, pid, host)
     refused = version if version and is_refused(version, config, host) else None
-    return Actual(pid, version is not None, files, given, engine, unissued(stores, config, host), host.now(), stores, refused)
+    is_served = shared.is_served([store.resolver for store in stores], config, host)
+    # Another node may have got the certificate since.
+    failed = read_refusals(config, host).items()
+    refusals = {names: one.why for names, one in failed if not any(shared.has_current(at.resolver, names.split(), host) for at in stores)}
+    waited = unissued(stores, config, host)
+    return Actual(pid, version is not None, files, given, engine, waited, host.now(), stores, refused, is_served, refusals)
 
 
 def _find(config: Config, host: Host) -> int:
@@ -190,6 +196,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
 DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "write": _write,
     "switch": acme.switch_ca,
+    "serve": lambda config, step, host: shared.serve_stocks(step.context, config, host),
     "remove": _remove,
     "launch": _start,
     "await": _start,

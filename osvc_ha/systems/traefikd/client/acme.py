@@ -40,9 +40,9 @@ def find_resolvers(settings: str, config: Config, cluster: Cluster) -> Iterator[
 
 def read_store(resolver: Resolver, config: Config, host: Host) -> AcmeStorage:
     """Describe what a resolver has stored."""
-    section = _read_document(resolver.storage, host).get(resolver.name)
-    recorded = _read_document(config.file(SERVERS), host).get(resolver.name)
-    entries = _list_entries(section)
+    section = read_document(resolver.storage, host).get(resolver.name)
+    recorded = read_document(config.file(SERVERS), host).get(resolver.name)
+    entries = list_entries(section)
     return AcmeStorage(
         resolver,
         origin=str(recorded or _infer_origin(resolver, section, config, host)),
@@ -54,7 +54,7 @@ def read_store(resolver: Resolver, config: Config, host: Host) -> AcmeStorage:
 
 def read_issued(resolver: Resolver, remedy: str, host: Host) -> Iterator[Certificate]:
     """Yield the certificates of a resolver, with their chains."""
-    for entry in _list_entries(_read_document(resolver.storage, host).get(resolver.name)):
+    for entry in list_entries(read_document(resolver.storage, host).get(resolver.name)):
         yield from _parse_entry(entry, resolver.storage, remedy)
 
 
@@ -63,18 +63,18 @@ def switch_ca(config: Config, step: Step, host: Host) -> None:
     store: AcmeStorage = step.context
     resolver = store.resolver
     file = Path(store.resolver.storage)
-    document = _read_document(file, host)
+    document = read_document(file, host)
     if store.origin != resolver.server and (section := document.pop(resolver.name, None)):
-        _write_document(_name_earlier(resolver, store.origin, config), {resolver.name: section}, host)
-        _write_document(file, document, host)
-    _write_document(config.file(SERVERS), {**_read_document(config.file(SERVERS), host), resolver.name: resolver.server}, host)
+        write_document(_name_earlier(resolver, store.origin, config), {resolver.name: section}, host)
+        write_document(file, document, host)
+    write_document(config.file(SERVERS), {**read_document(config.file(SERVERS), host), resolver.name: resolver.server}, host)
     earlier = _name_earlier(resolver, resolver.server, config)
-    wanted = {**_read_document(earlier, host), **document}
-    if entries := _list_entries(wanted.get(resolver.name)):
+    wanted = {**read_document(earlier, host), **document}
+    if entries := list_entries(wanted.get(resolver.name)):
         trusted = [entry for entry in entries if not _is_left_from_staging(entry, resolver)]
         wanted[resolver.name] = {**wanted[resolver.name], "Certificates": trusted}
     if wanted != document:
-        _write_document(file, wanted, host)
+        write_document(file, wanted, host)
     host.remove(earlier)
 
 
@@ -100,7 +100,8 @@ def _name_earlier(resolver: Resolver, server: str, config: Config) -> Path:
     return config.file(EARLIER) / f"{hashlib.sha256(f'{resolver.name} {server}'.encode()).hexdigest()[:16]}.json"
 
 
-def _list_entries(section: Any) -> list[Any]:
+def list_entries(section: Any) -> list[Any]:
+    """Return the certificates in a resolver's part of its store."""
     entries = at(section, "Certificates")
     return entries if isinstance(entries, list) else []
 
@@ -111,9 +112,11 @@ def _parse_entry(entry: Any, source: str, remedy: str) -> list[Certificate]:
     return []
 
 
-def _read_document(file: Path | str, host: Host) -> dict[str, Any]:
+def read_document(file: Path | str, host: Host) -> dict[str, Any]:
+    """Return what a store has; nothing for a damaged one."""
     return parse_document(read_regular(str(file), host))
 
 
-def _write_document(file: Path, document: dict[str, Any], host: Host) -> None:
+def write_document(file: Path, document: dict[str, Any], host: Host) -> None:
+    """Replace a store."""
     host.replace(file, json.dumps(document, indent=2), 0o600)

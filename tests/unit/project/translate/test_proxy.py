@@ -87,7 +87,7 @@ def test_the_entry_points_keep_their_names_and_get_the_published_ports(run, fiel
 
 
 def test_the_acme_account_is_carried_over_and_its_token_is_in_no_file_for_git(run):
-    """A challenge that works on one node only is named."""
+    """The report says who answers a TLS challenge."""
     command = [
         *OPTIONS,
         *ACME,
@@ -96,7 +96,7 @@ def test_the_acme_account_is_carried_over_and_its_token_is_in_no_file_for_git(ru
     ]
     run(command=command, volumes=[SOCKET, "acme:/acme"], environment={"CF_DNS_API_TOKEN": "hunter2"})
     assert ":/acme:rw" in read_values()["container_mounts"] and "dnschallenge.provider=cloudflare" in read_values()["options"]
-    assert "refused services.proxy.settings.certificatesresolvers.old: only the node that a name points to" in read_report()
+    assert "changed services.proxy.settings.certificatesresolvers.old: osvc_ha orders each certificate once" in read_report()
     assert not [file for file in Path("opensvc").rglob("*") if file.is_file() and "hunter" in file.read_text()]
 
 

@@ -14,6 +14,7 @@ from osvc_ha.cluster.networks import Port, read_table
 from osvc_ha.cluster.site_names import describe_names, list_serving_nodes
 from osvc_ha.cluster.types import Node, Object
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.project.translate.meaning import list_changes
 from osvc_ha.project.translate.renaming import OVERRIDE
 from osvc_ha.project.translate.services import refuse_deploy
 from tests.support.sites.compose_project import bind, cluster_with, convert, convert_resolved, project  # noqa: F401
@@ -73,19 +74,20 @@ def test_no_name_leads_to_nodes_that_would_not_answer():
         convert_resolved({"caddy": {**CADDY, "devices": ["/dev/dri:/dev/dri"]}}, name=(SHOP,))
 
 
-def test_a_name_stays_on_the_node_whose_traefik_answers_its_challenges():
-    """The CA would ask another node."""
+@pytest.mark.parametrize(("published", "is_shared"), [((80, 443), True), ((443,), False)])
+def test_a_tls_challenge_needs_port_80_or_keeps_the_names_on_their_node(published, is_shared):
+    """It becomes an HTTP challenge. Without that port, the CA would ask a node that has not ordered."""
     acme = "--certificatesresolvers.le.acme"
+    entries = ["--entrypoints.web.address=:80", "--entrypoints.websecure.address=:443"]
     traefik = {
         **TRAEFIK,
-        "command": ["--providers.docker", f"{acme}.tlschallenge=true", f"{acme}.storage=/acme/acme.json"],
+        "command": ["--providers.docker", *entries, f"{acme}.tlschallenge=true", f"{acme}.storage=/acme/acme.json"],
         "volumes": [SOCKET, bind("acme", "/acme")],
+        "ports": [{"published": str(port), "target": port, "protocol": "tcp"} for port in published],
     }
-    services = {"traefik": traefik, "web": route(f"Host(`{SHOP}`)")}
-    result = convert_resolved(services)
-    assert result.proxy and result.network.names == []
-    with pytest.raises(ConfigError, match="give it a DNS challenge"):
-        convert_resolved(services, name=(SHOP,))
+    result = convert_resolved({"traefik": traefik, "web": route(f"Host(`{SHOP}`)")})
+    assert result.proxy and result.network.names == [SHOP] * is_shared
+    assert ["publish port 80" in change.what for change in list_changes(result)] == [True] * (not is_shared)
 
 
 def test_without_a_dns_service_the_import_prints_the_records():
