@@ -10,7 +10,7 @@ from osvc_ha.cluster.projects import is_project, list_members, read_namespace, s
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.terminal import shape
-from osvc_ha.project.apply import ending
+from osvc_ha.project.apply import ending, sources
 from osvc_ha.project.apply.changing import open_change, read_current
 from osvc_ha.project.apply.renewing import require_record
 from osvc_ha.project.ledger.writer import Reader
@@ -41,6 +41,7 @@ def command(project: str, here: bool, seconds: int, yes: bool, form: str) -> Non
     holders = ending.list_holders(project, current, orders)
     lines = [f"{place.source or place.title} {'has' if yes else 'would get'} the data from {node}" for place, node in holders.items()]
     if not yes:
+        lines += (f"{path} differs from what runs, and would be renamed" for path in sources.list_other_files(record))
         members = ", ".join(list_members(project, cluster))
         return show_preview([*lines, f"{members} would be removed, and Compose would run it in {record.directory} on {orders.local}"], form)
     with open_change(project, orders) as writer:

@@ -26,7 +26,7 @@ from osvc_ha.project.plan.steps import locate_network
 from osvc_ha.project.plan.swaps import is_proxy
 from osvc_ha.project.translate.earlier_imports import STEPS
 
-from . import removal
+from . import removal, sources
 from .changing import Outcome, describe_outcome, run_revision
 from .converging import Converger, describe_found
 from .host_names import add_host_names_file
@@ -61,7 +61,8 @@ def list_holders(project: str, current: Revision | None, orders: Orders) -> dict
     if record.refusal:
         raise UnsafePlan(f"{record.refusal}; {STEPS}, up to the new import")
     removal.refuse_removal(list_members(project, orders.read()), orders.read())
-    holders = {place: find_holder(place, record, orders) for place in record.places if _has_to_move(place, record, orders)}
+    assert current
+    holders = {place: find_holder(place, record, orders) for place in list_moving_places(current, orders.local)}
     _refuse_without_room(holders, _locate_root(project), orders)
     return holders
 
@@ -76,7 +77,9 @@ def leave_cluster(writer: Writer, orders: Orders) -> Outcome:
     record = add_host_names_file(project, current.record, orders.read())
     work = Returning(record, orders)
     work.write_files(replace=False)
-    work.run_compose("config", "--quiet")
+    # Files that differ are replaced at the end, so that a leave which fails has changed none.
+    if not sources.list_other_files(record):
+        work.run_compose("config", "--quiet")
     holds: list[str] = []
 
     def move(hasty: Orders) -> Sequence[Placing]:
@@ -123,13 +126,23 @@ def _locate_root(project: str) -> Path:
     return Path(os.path.realpath(staging.STAGING), project)
 
 
-def _has_to_move(place: Place, record: Record, orders: Orders) -> bool:
-    """The home has what stays there, and the originals of what only a deploy changes. Traefik writes to its copies."""
-    if orders.local != record.home:
-        return True
+def list_moving_places(current: Revision, node: str) -> list[Place]:
+    """Return the places whose data a node has to fetch, before Compose can run this revision there."""
+    record = current.record
+    assert record
+    if node != record.home:
+        return list(record.places)
+    has_originals = current.source == node and current.verb is not Verb.ROLLBACK
+    return [place for place in record.places if _is_old_at_home(place, record, has_originals)]
+
+
+def _is_old_at_home(place: Place, record: Record, has_originals: bool) -> bool:
+    """The home has what stays there, and may have the originals of what only a deploy changes. Traefik writes to its copies."""
     if not place.service:
         return place.source.startswith(f"{record.name}_{place.container}_")
-    return place.is_written or "/traefik/" in place.current
+    if place.is_written or "/traefik/" in place.current:
+        return True
+    return not has_originals and place.source.startswith(f"{record.directory}/")
 
 
 def _refuse_without_room(holders: Mapping[Place, str], root: Path, orders: Orders) -> None:

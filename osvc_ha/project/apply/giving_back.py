@@ -41,7 +41,7 @@ def hand_back(host: Host, project: str, name: str, placings: Sequence[Placing]) 
     *data, root = placings
     work = Returning(record, Orders(LONGEST, lambda line: None, host))
     old_directory.unlock_directory(record, host)
-    work.write_files(replace=False)
+    work.write_files(replace=True)
     remark = install_host_names_file(record, host)
     work.place_data({one.place: Path(one.staged) for one in data if os.path.lexists(one.staged)})
     work.run_compose("up", "--detach")

@@ -57,7 +57,7 @@ def test_our_file_of_host_names_keeps_no_container_from_being_dropped(tmp_path, 
     assert {name: fields.get("hostname") for name, fields in services.items()} == {"web": host_name}
 
 
-def test_leave_replaces_the_host_names_of_an_earlier_restore_and_no_file_of_its_user(tmp_path):
+def test_leave_begins_by_replacing_the_host_names_of_an_earlier_restore_and_no_file_of_its_user(tmp_path):
     """A container has been dropped since that restore."""
     own, ours = tmp_path / "compose.yaml", tmp_path / host_names.FILE
     own.write_text("services: {web: {image: 'shop:3'}}")

@@ -196,7 +196,6 @@ class Operator:
     def _leave(self):
         stage = self.stage
         node = stage.home if stage.home in stage.living else self._choose_node()
-        stage.put_site(self.site, node, stage.directory)
         if self._command("leave", node, f"leave {stage.project} --here --yes", can_cut=False):
             self.check(node)
             self._await_erased()

@@ -66,7 +66,9 @@ class Traefik(Visits):
         self.stage.wait(lambda: {self.fetch(OFFICE, f"{name}/", address_of(node)) for node in nodes} - {"new"})
 
     def leave_cluster(self):
+        """The directory on the first node has missed the last update."""
         self.stage.run("n1", "leave wiki --yes")
+        assert self.lab.shell("n1", "cd /root/wiki; docker compose ps --quiet new")
         self.await_answers(NODES, ["n1"])
         self.stage.run("n1", "leave front --yes")
         self.await_answers(["n1"])
