@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 
 from tests.soak.operator.stage import Wrong
+from tests.soak.visitors import timing
 from tests.soak.visitors.visits import CA, EDGE, OFFICE, PAGES, SHOP, STRANGER, THROUGH, USUAL, WIKI, WORKER, Visits
 from tests.support.clusters.held_lab import NODES
 from tests.support.nodes.namespaces import address_of
@@ -49,7 +50,8 @@ ANSWERS = {
 class Caddy(Visits):
     answers, projects, files = ANSWERS, PROJECTS, {"Caddyfile": CADDYFILE}
     program = Path(sys.prefix, "versions/caddy/bin/caddy")
-    steps = "import_proxy create_dns await_certificates import_wiki update_beside_and_apart reboot_node cut_each_node leave_cluster"
+    steps = """import_proxy create_dns await_certificates import_wiki update_beside_and_apart reboot_node time_visitors cut_each_node
+        leave_cluster"""
 
     def import_proxy(self):
         """Without a DNS service, the import prints the records, and the status is not content."""
@@ -72,6 +74,12 @@ class Caddy(Visits):
             self.lab.run("n1", f"om wiki/svc/pages switch --to {node} --wait", 200)
             self.await_answers(NODES)
             self.update_wiki()
+
+    def time_visitors(self):
+        for _ in range(3):
+            timing.time_move(self, "front/svc/caddy")
+            self.await_status()
+            timing.time_loss(self)
 
     def leave_cluster(self):
         """The wiki is back under Compose while its proxy is still imported."""

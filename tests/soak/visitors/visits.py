@@ -166,9 +166,20 @@ class Visits:
             raise Wrong(f"{len(failed)} of {len(answers)} requests have failed: {failed[:5]}")
         say(f"    none of {len(answers)} requests has failed")
 
+    def find_spare_node(self):
+        """Return one without a container that visitors reach."""
+        return next(one for one in reversed(NODES) if not self.lab.shell(one, "docker ps -qf name=caddy -f name=wiki.pages"))
+
+    def return_node(self):
+        node = self.stage.down
+        self.stage.return_node()
+        self.set_up_node(node)
+        self.await_answers(NODES)
+        self.await_status()
+
     def reboot_node(self):
-        """It has no container of the site. Its visitors keep the addresses that they have cached, and try them in turn."""
-        node = next(one for one in reversed(NODES) if not self.lab.shell(one, "docker ps -qf name=caddy -f name=wiki.pages"))
+        """Its visitors keep the addresses that they have cached, and try them in turn."""
+        node = self.find_spare_node()
         cached = ",".join(sorted(self.resolve(WIKI), key=lambda address: address != address_of(node)))
 
         def reboot():
@@ -178,7 +189,7 @@ class Visits:
             self.lab.order("shut_down", node)
             self.lab.order("boot", node)
             self.set_up_node(node)
-            self.stage.wait(lambda: self.lab.run(node, "om node unfreeze").stderr.decode() or None)
+            self.stage.wait(lambda: self.lab.run(node, "om node unfreeze").returncode or None)
             self.await_answers(NODES)
 
         self.refuse_failures(reboot, lambda: [self.fetch(STRANGER, f"{WIKI}/", cached)])
@@ -192,10 +203,7 @@ class Visits:
                 time.sleep(0.1)
             say(f"    {node} has left DNS {time.monotonic() - began:.1f} s after its power cut")
             self.await_answers(self.stage.living)
-            self.stage.return_node()
-            self.set_up_node(node)
-            self.await_answers(NODES)
-            self.await_status()
+            self.return_node()
 
     def remove_site(self):
         for name in self.projects:
