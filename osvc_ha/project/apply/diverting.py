@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 
 from osvc_ha.host import Host
+from osvc_ha.machine.flows import forget_flows_to
 from osvc_ha.planner.errors import ApplyError
 
 from .readiness import PROBE
@@ -47,6 +48,12 @@ def replace_diversions(table: str, host: Host, rules: Sequence[str], arriving: S
     if rules:
         text += DIVERSION.format(table=table, arriving=_join_rules(*rules, *arriving), own=_join_rules(*rules, *own))
     _run_nft(["-f", "-"], host, text)
+
+
+def end_diversions(table: str, twin: str, host: Host) -> None:
+    """Remove the rules. A client of UDP has no connection that would end with the twin."""
+    replace_diversions(table, host, ())
+    forget_flows_to(twin)
 
 
 def _join_rules(*rules: str) -> str:

@@ -35,7 +35,7 @@ from osvc_ha.project.containers import Container, list_containers
 from osvc_ha.project.plan.pinning import read_label
 from osvc_ha.project.plan.swaps import is_proxy
 
-from .diverting import copy_translations, replace_diversions, spell_diversion
+from .diverting import copy_translations, end_diversions, replace_diversions, spell_diversion
 from .readiness import Expectation, await_ready, has_clients, list_ports, takes_connections
 
 # Traefik ignores this sign in a name, and so takes both containers for servers of one service.
@@ -155,7 +155,7 @@ class Swap:
             return self.replace_in_place()
         spare, options = self._choose_address(container, old)
         published = [(port.outer, port.inner) for port in old.wanted_ports if port.protocol == "tcp"]
-        with self._diverting():
+        with self._diverting(spare):
             # Traefik sends to a container without a health check at once.
             self._divert([spell_diversion(spare, _read_address(old).ip)])
             with self._running_twin(container, twin, options, published):
@@ -273,11 +273,11 @@ class Swap:
         return found
 
     @contextmanager
-    def _diverting(self) -> Iterator[None]:
+    def _diverting(self, spare: str) -> Iterator[None]:
         try:
             yield
         finally:
-            self._divert(())
+            end_diversions(self._table, spare, self._host)
 
     def _divert(self, rules: Sequence[str], *more: Sequence[str]) -> None:
         replace_diversions(self._table, self._host, rules, *more)

@@ -215,7 +215,7 @@ class Resource:
             address = port["host_ip"]
             outer = port["published"]
             if moves and is_forwarded(port) and port["protocol"] == UDP:
-                keys.note("published", CHANGED, "every node forwards it, over IPv4")
+                keys.note("published", KEPT, "every node forwards it")
                 continue
             if moves and is_forwarded(port):
                 # The kernel forwards no call to loopback. That listener also keeps other programs from the port, as Docker's proxy did.

@@ -17,8 +17,9 @@ STARTED = "started"
 ADDRESSES = "addresses.json"
 DETOURS = "detours.json"
 UNREACHED = "unreached.json"
-# The name of the server for the stores' addresses. Each other server is a resolver.
+# The names of the server for the stores' addresses, and of the one for visitors by UDP and IPv6. Each other server is a resolver.
 PROXY = "proxy"
+UDP_PROXY = "udp"
 # The files of a server. LOADED has the checksum of what it has read.
 CONF = ".conf"
 HOSTS = ".hosts"

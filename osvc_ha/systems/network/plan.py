@@ -95,7 +95,7 @@ def plan_rules(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]
     """Yield the step for the rules of nftables, unless they are right."""
     checksum, text = render_rules(table, actual, desired)
     if actual.rules != checksum:
-        yield Step("filter", desired.config.bridge, "the rules of who reaches whom are missing or outdated", payload=text)
+        yield Step("filter", desired.config.bridge, "the rules of who reaches whom are missing or outdated", payload=text, context=desired)
 
 
 def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
@@ -156,7 +156,7 @@ def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
     yield from (Step("end", name, why) for name in sorted(actual.servers))
     yield from (Step("unplug", device, why) for device in sorted(actual.devices))
     if actual.rules or actual.accepted or actual.closing:
-        yield Step("unfilter", config.bridge, why, payload=json.dumps(actual.accepted))
+        yield Step("unfilter", config.bridge, why, payload=json.dumps(actual.accepted), context=desired)
     if actual.files:
         yield Step("remove", config.directory, why)
 

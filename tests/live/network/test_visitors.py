@@ -91,8 +91,8 @@ def serve(lab, node):
 @pytest.fixture(scope="module")
 def shop(lab):
     """As with current Docker, the kernel's rules see no bridged packet by themselves. n2 checks sources strictly."""
-    addresses = " ".join(("203.0.113.77/24", "203.0.113.78/24", "2001:db8::77/32", "2001:db8::78/32", "2001:db8:1::77/32"))
-    outside(lab, "sh", "-c", f"for one in {addresses}; do ip address add $one dev bridge0 nodad; done")
+    addresses = "203.0.113.77/24 203.0.113.78/24 203.0.113.79/24 2001:db8::77/32 2001:db8::78/32 2001:db8:1::77/32"
+    outside(lab, "sh", "-c", f"ip link set bridge0 mtu 1280; for one in {addresses}; do ip address add $one dev bridge0 nodad; done")
     for node in lab.nodes:
         lab.sh(node, f"ip route add 203.0.113.0/24 dev eth0; ip address add 2001:db8::{node[1:]}/32 dev eth0 nodad")
         lab.sh(node, "echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables")
@@ -115,6 +115,49 @@ def test_a_visitor_by_ipv6_is_served_and_has_a_public_address(shop):
     assert first == neighbour == first[:1] * 3 and stranger == stranger[:1] * 3 != first
     assert ip_address(first[0]).is_global and ip_address(stranger[0]).is_global
     assert (visit(shop, port=8084), visit(shop, port=8084, source="2001:db8::77")) == ([VISITOR] * 3, ["-"] * 3)
+
+
+@pytest.mark.parametrize("source", [VISITOR, "2001:db8::77"])
+@pytest.mark.parametrize("size", [1190, 1400, 4000])
+def test_a_datagram_may_be_too_large_for_the_tunnels_or_the_links(shop, size, source):
+    """The loss of the first ones tells their senders so, as on the internet. At the least size, only the answer is too large."""
+    wait_until("answers", lambda: "-" not in visit(shop, "udp", size=size, source=source, patience=0.5), 15, 0.1)
+    assert visit(shop, "udp", size=size, source=source) == visit(shop, source=source)
+
+
+def test_a_visitor_by_ipv6_and_udp_has_the_same_address_as_by_tcp(shop):
+    """HTTP/3 and HTTP/2 then count against one rate limit."""
+    assert visit(shop, "udp", source="2001:db8::77") == visit(shop, source="2001:db8::77") != ["-"] * 3
+
+
+def test_a_program_keeps_its_udp_port_for_ipv6_while_it_runs(shop):
+    """So does Docker's proxy for a container of Compose, during an import and after `leave`."""
+    once = "import socket as s; u = s.socket(s.AF_INET6, s.SOCK_DGRAM); u.bind(('', 8080)); d, a = u.recvfrom(99); u.sendto(b'old ' + d, a)"
+    shop.sh("n1", f"setsid {shop.beside('', sys.executable, '-Sc', once)} >/dev/null 2>&1 &")
+    wait_until("the program", lambda: ":8080 " in shop.sh("n1", "ss -Huln"), 20, 0.1)
+    first, second, _ = visit(shop, "udp", source="2001:db8::77")
+    assert first == "old" != second
+    assert visit(shop, "udp", source="2001:db8::77") == [second] * 3
+
+
+def test_a_client_of_udp_that_has_called_too_early_is_served(shop):
+    """It keeps its port, as a VPN does that waits for a node's boot. The kernel has seen it before our rules."""
+    shop.sh("n1", "nft delete table inet $(nft list tables inet | grep -o 'osvcn.*')")
+    assert visit(shop, "udp", source="203.0.113.78", patience=1)[0] == "-"
+    shop.drive("start", "shop", "n1")
+    assert visit(shop, "udp", source="203.0.113.78") == ["203.0.113.78"] * 3
+
+
+def test_a_client_of_udp_leaves_the_twin_of_an_update(shop):
+    """`peer` plays the twin, and does not answer."""
+    door, twin = (shop.find_address("shop", name) for name in ("door", "peer"))
+    begin = "from osvc_ha.host import Host; from osvc_ha.project.apply.diverting import *"
+    ends = f"'{door}', '{twin}'"
+    divert = f"{begin}; replace_diversions('trial', Host(), [spell_diversion({ends})], *copy_translations({ends}, Host()))"
+    shop.sh("n2", shop.beside("", sys.executable, "-c", divert))
+    assert visit(shop, "udp", source="203.0.113.79", patience=1) == ["-"] * 3
+    shop.sh("n2", shop.beside("", sys.executable, "-c", f"{begin}; end_diversions('trial', '{twin}', Host())"))
+    assert visit(shop, "udp", source="203.0.113.79") == ["203.0.113.79"] * 3
 
 
 def test_a_node_and_its_containers_reach_a_published_port(shop):
@@ -188,3 +231,14 @@ def test_a_closed_service_has_no_port_also_where_the_network_is_stopped(shop):
     wait_until("closed ports", lambda: visit(shop, patience=1) == visit(shop, source="2001:db8::77", patience=1) == ["-"] * 3, 30, 0.1)
     shop.set_value("shop/svc/door", ENABLE, "true")
     wait_until("open ports", lambda: visit(shop, patience=1) == [VISITOR] * 3, 30, 0.1)
+
+
+def test_a_removed_network_keeps_no_client_of_udp_and_no_process(shop):
+    """Compose needs the port back."""
+    assert visit(shop, "udp") == [VISITOR] * 3
+    assert "udp_proxy" in shop.sh("n1", "ps -eo args")
+    shop.purge("shop")
+    assert "udp_proxy" not in shop.sh("n1", "ps -eo args")
+    shop.sh("n1", f"setsid {shop.beside('', sys.executable, '-Sc', TELL.replace('7', '8080'))} >/dev/null 2>&1 &")
+    wait_until("the program", lambda: ":8080 " in shop.sh("n1", "ss -Huln"), 20, 0.1)
+    assert visit(shop, "udp", patience=1)[0] == VISITOR

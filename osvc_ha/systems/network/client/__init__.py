@@ -74,6 +74,16 @@ def _remove(config: Config, step: Step, host: Host) -> None:
     host.remove_tree(config.file(""))
 
 
+def _filter(config: Config, step: Step, host: Host) -> None:
+    rules.load_rules(config, step.payload, host)
+    tracking.redirect_udp_clients(step.context)
+
+
+def _unfilter(config: Config, step: Step, host: Host) -> None:
+    rules.remove_rules(config, host)
+    tracking.release_udp_clients(step.context)
+
+
 def _plug(config: Config, step: Step, host: Host) -> None:
     # The proxy would go on listening in the namespace that is replaced.
     devices.plug_cable(config, step.context, lambda: servers.end_all(config, host), host)
@@ -81,9 +91,9 @@ def _plug(config: Config, step: Step, host: Host) -> None:
 
 DO: Mapping[str, Do] = {
     "close": lambda config, step, host: chains.write_chains({config.bridge: step.context}, host),
-    "filter": lambda config, step, host: rules.load_rules(config, step.payload, host),
+    "filter": _filter,
     "accept": lambda config, step, host: rules.replace_accepted(config, json.loads(step.payload), host),
-    "unfilter": lambda config, step, host: rules.remove_rules(config, host),
+    "unfilter": _unfilter,
     "connect": lambda config, step, host: devices.create_network(config, step.context, host),
     "disconnect": lambda config, step, host: devices.remove_network(config, host),
     "tunnel": lambda config, step, host: devices.make_tunnel(config, step.on, step.context, host),

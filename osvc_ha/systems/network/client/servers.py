@@ -1,17 +1,19 @@
-"""Starts, reloads and ends the resolvers and the stores' proxy. They need no process of osvc_ha."""
+"""Starts, reloads and ends the resolvers and the proxies. They need no process of osvc_ha."""
 
 from __future__ import annotations
 
 import json
 import signal
+import sys
 from collections.abc import Iterable
+from pathlib import Path
 
 from osvc_ha.agents import servers
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, LOADED, PID, PROXY, Config
+from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, LOADED, PID, PROXY, UDP_PROXY, Config
 
 START_SECONDS = 30.0
 END_SECONDS = 5.0
@@ -37,7 +39,7 @@ def _list_pids(config: Config, name: str, host: Host) -> list[int]:
 
 
 def load_server(config: Config, step: Step, host: Host) -> None:
-    """Write a server's files, and have it read them. Both programs return when they listen."""
+    """Write a server's files, and have it read them. Each program returns when it listens."""
     name = step.on
     files = json.loads(step.payload)
     conf = config.file(step.on + CONF)
@@ -53,6 +55,10 @@ def load_server(config: Config, step: Step, host: Host) -> None:
     if name == PROXY:
         servers.release(earlier := _list_pids(config, name, host), host)
         _start([config.haproxy, "-D", "-f", str(conf), "-p", str(config.file(name + PID)), "-sf", *map(str, earlier)], host)
+    elif name == UDP_PROXY:
+        _stop(config, name, host)
+        program = Path(__file__).with_name("udp_proxy.py")
+        _start([sys.executable, "-I", "-S", str(program), "-f", str(conf), "-p", str(config.file(name + PID))], host)
     elif pid and conf.name not in changed:
         host.kill(pid, signal.SIGHUP)
     else:

@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from osvc_ha.cluster.neighbours import list_names, render_hosts
 from osvc_ha.cluster.networks import STORE, Member, Table
-from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
+from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY, UDP_PROXY
 
 from . import Desired
-from .visitors import render_frontends
+from .visitors import has_udp_by_ipv6, render_frontends, render_udp_proxy
 
 # Above the ports of outgoing connections.
 PORTS = range(61000, 65000)
@@ -74,6 +74,8 @@ def render_servers(table: Table, desired: Desired, has_ipv6: bool) -> dict[str, 
     sections = "".join(_list_listeners(table, desired)) + render_frontends(table, has_ipv6)
     if sections:
         found[PROXY] = {PROXY + CONF: PROXY_HEAD + sections}
+    if has_ipv6 and has_udp_by_ipv6(table):
+        found[UDP_PROXY] = {UDP_PROXY + CONF: render_udp_proxy(table)}
     return found
 
 

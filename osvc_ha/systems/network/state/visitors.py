@@ -9,6 +9,7 @@ container's node notes which gateway a connection came from, and gives each answ
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Address
 
@@ -30,7 +31,8 @@ HEADERS = 40
 # With the project's subnet at its end, this is where the proxy listens for IPv6. No interface has that address, so nobody can call it.
 HIDDEN = IPv6Address("fd6f:7376:63::")
 # The first addresses of the range had their own uses.
-FIRST_RELAY = 3
+FIRST_RELAY = int(RELAYS[3])
+RELAY_COUNT = int(RELAYS.broadcast_address) - FIRST_RELAY
 FRONTEND = """
 frontend containers
     bind {resolver}:{port}
@@ -72,8 +74,7 @@ def list_own_rules(table: Table, desired: Desired) -> Iterator[str]:
     for address, port in _list_open(desired):
         if port.has_version(4):
             yield f"{_spell_called(port, table.resolver)} dnat ip to {address}:{port.inner}"
-        if port.protocol == TCP:
-            yield f"tcp dport {port.outer} ip daddr {RELAYS} dnat ip to {address}:{port.inner}"
+        yield f"{port.protocol} dport {port.outer} ip daddr {RELAYS} dnat ip to {address}:{port.inner}"
 
 
 def _spell_called(port: Port, resolver: str) -> str:
@@ -91,7 +92,8 @@ def list_return_rules(table: Table, desired: Desired) -> list[str]:
     return [
         # Each packet counts, because a client of UDP keeps its port when it turns to another node.
         f"{on_bridge} ip saddr != {table.subnet} ct direction original ct mark set ether saddr map {{ {marks} }}",
-        f"{on_bridge} ct direction reply ether daddr set ct mark map {{ {gateways} }}",
+        # A tunnel's complaint about a large answer counts as an answer too, but it has to reach the container.
+        f"{on_bridge} ip saddr {table.subnet} ct direction reply ether daddr set ct mark map {{ {gateways} }}",
         f"{on_bridge} tcp flags syn ct mark {min(macs):#x}-{max(macs):#x} tcp option maxseg size set {PEER_MTU - HEADERS}",
     ]
 
@@ -99,8 +101,16 @@ def list_return_rules(table: Table, desired: Desired) -> list[str]:
 def list_ipv6_rules(table: Table, desired: Desired) -> Iterator[str]:
     """Yield the rules that hand visitors by IPv6 to the proxy. Their packets keep their port, so the node's firewall judges that one."""
     for _, port in _list_open(desired):
-        if port.protocol == TCP and port.has_version(6):
-            yield f"meta nfproto ipv6 tcp dport {port.outer} fib daddr type local tproxy ip6 to [{_find_hidden(table)}]:{PROXY_PORT}"
+        if _takes_ipv6(port):
+            called = f"meta nfproto ipv6 {port.protocol} dport {port.outer} fib daddr type local"
+            if port.protocol != TCP:
+                # Nothing else keeps such a port closed while a container of Compose still has it.
+                yield f"{called} socket wildcard 1 return"
+            yield f"{called} tproxy ip6 to [{_find_hidden(table)}]:{PROXY_PORT}"
+
+
+def _takes_ipv6(port: Port) -> bool:
+    return port.has_version(6) and not port.hides_clients
 
 
 def list_source_rules(table: Table, desired: Desired) -> Iterator[str]:
@@ -118,14 +128,23 @@ def has_tcp_ports(table: Table) -> bool:
     return any(port.protocol == TCP for member in table.members.values() for port in member.ports)
 
 
+def has_udp_by_ipv6(table: Table) -> bool:
+    """Does a published port need the proxy for UDP?"""
+    return any(port.protocol != TCP and _takes_ipv6(port) for member in table.members.values() for port in member.ports)
+
+
+def render_udp_proxy(table: Table) -> str:
+    """Return that proxy's settings. They name no port, so no change of the project restarts it."""
+    return json.dumps({"address": str(_find_hidden(table)), "port": PROXY_PORT, "first": FIRST_RELAY, "count": RELAY_COUNT})
+
+
 def render_frontends(table: Table, has_ipv6: bool) -> str:
     """Return the proxy's sections for the published ports. It has the closed ones too, to which no rule leads."""
     if not has_tcp_ports(table):
         return ""
     text = FRONTEND.format(resolver=table.resolver, port=PROXY_PORT)
     if has_ipv6:
-        count = RELAYS.num_addresses - FIRST_RELAY - 1
-        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=count, first=int(RELAYS[FIRST_RELAY]))
+        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=RELAY_COUNT, first=FIRST_RELAY)
     targets = {
         port.outer: f"{table.find_address(member, table.nodes[0])}:{port.inner}"
         for member in table.members.values()
