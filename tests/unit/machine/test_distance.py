@@ -43,6 +43,7 @@ NEAR = {
     "systems/folder/client/sqlite_backup.py": "SQLite files of this node",
     "systems/dns/": "the provider, with the keyword's time-out",
     "systems/mongo/drill.py": "a client, with the time-outs of an application",
+    "systems/network/client/udp_proxy.py": "datagrams, for whose answers nothing waits",
     "systems/postgres/": "this node's server",
     "project/apply/adopting.py": "a container of this node",
     "project/apply/readiness.py": "a container of this node",

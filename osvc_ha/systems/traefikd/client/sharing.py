@@ -14,6 +14,7 @@ from typing import Any, Protocol
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.planner.values import joined
@@ -30,6 +31,8 @@ ORDER_LOCK = "acme-order.lock"
 ORDER_SECONDS = 300.0
 ROUTE_SECONDS = 10.0
 ASK_SECONDS = 2.0
+# A connection and a request to the other node, and the same from there back to this one.
+ASK_TRIPS = 4
 
 
 class Holder(Protocol):
@@ -147,14 +150,16 @@ class Sharing:
         assert resolver.ordering
         local = self._cluster.local
         nodes = {*self._nodes, local}
-        ends = {node: joined(address_of(self._cluster.node(node), self._cluster.resolved), resolver.ordering.port) for node in nodes}
+        addresses = {node: address_of(self._cluster.node(node), self._cluster.resolved) for node in nodes}
+        ends = {node: joined(address, resolver.ordering.port) for node, address in addresses.items()}
+        seconds = distance.allow(ASK_SECONDS, ASK_TRIPS, *addresses.values())
 
         def route(node: str) -> None:
             url = f"http://127.0.0.1:{port}" if node == local else f"http://{ends[local]}"
             # The name may not lead to a node that fails here, and the CA's verdict tells if it does.
             with suppress(HaError):
                 self.find_holder(node).route_challenges(resolver.name, list(answers), url)
-                self._host.wait(lambda: self._is_routed(ends[node], answers), ROUTE_SECONDS, 0.1)
+                self._host.wait(lambda: self._is_routed(ends[node], answers, seconds), ROUTE_SECONDS, 0.1)
 
         def withdraw(node: str) -> None:
             with suppress(HaError):
@@ -166,7 +171,7 @@ class Sharing:
         finally:
             of_each(withdraw, nodes)
 
-    def _is_routed(self, end: str, answers: Mapping[str, Any]) -> bool:
+    def _is_routed(self, end: str, answers: Mapping[str, Any], seconds: float) -> bool:
         with suppress(HaError):
-            return all(self._host.request(end, "GET", path, ASK_SECONDS)[0] == 200 for path in answers)
+            return all(self._host.request(end, "GET", path, seconds)[0] == 200 for path in answers)
         return False
