@@ -130,6 +130,15 @@ def test_a_visitor_by_ipv6_and_udp_has_the_same_address_as_by_tcp(shop):
     assert visit(shop, "udp", source="2001:db8::77") == visit(shop, source="2001:db8::77") != ["-"] * 3
 
 
+def test_a_visitor_by_ipv6_outlasts_another_project(shop):
+    """Each project has a route to the addresses of such visitors, and that of the lowest subnet counts."""
+    shop.deploy("blog", describe({"pages": {"networks": ["front"]}}, {"front": {}}), subnet="10.216.0.0/20")
+    shop.start_all("blog", {"pages": "n1"})
+    before = visit(shop, "udp", source="2001:db8::78")
+    shop.purge("blog")
+    assert visit(shop, "udp", source="2001:db8::78", patience=2) == before != ["-"] * 3
+
+
 def test_a_program_keeps_its_udp_port_for_ipv6_while_it_runs(shop):
     """So does Docker's proxy for a container of Compose, during an import and after `leave`."""
     once = "import socket as s; u = s.socket(s.AF_INET6, s.SOCK_DGRAM); u.bind(('', 8080)); d, a = u.recvfrom(99); u.sendto(b'old ' + d, a)"

@@ -43,14 +43,15 @@ class Call(NamedTuple):
 class Proxy:
     """Passes datagrams on. first, count: the addresses of IPv4 that stand for visitors, as numbers."""
 
-    def __init__(self, address: str, port: int, first: int, count: int) -> None:
+    def __init__(self, hidden: str, port: int, gateway: str, first: int, count: int) -> None:
+        self._gateway = gateway
         self._first = first
         self._count = count
         self._flows: OrderedDict[Call, socket.socket] = OrderedDict()
         self._door = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
         self._door.setsockopt(socket.IPPROTO_IPV6, IPV6_TRANSPARENT, 1)
         self._door.setsockopt(socket.IPPROTO_IPV6, IPV6_ORIGDSTADDR, 1)
-        self._door.bind((address, port))
+        self._door.bind((hidden, port))
         # An answer has to come from the port that was called. A usual socket there would keep Compose from taking it back.
         self._answers = socket.socket(socket.AF_INET6, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_UDP)
         self._answers.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_CHECKSUM, CHECKSUM_OFFSET)
@@ -84,6 +85,7 @@ class Proxy:
             loop.remove_reader(oldest)
             oldest.close()
         flow = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+        flow.bind((self._gateway, 0))
         # Nobody else may send answers through it.
         flow.connect((self._choose_address(call.visitor[0]), call.port))
         self._flows[call] = flow

@@ -71,11 +71,11 @@ def assign_resolvers(table: Table) -> dict[int, tuple[View, list[Member]]]:
 def render_servers(table: Table, desired: Desired, has_ipv6: bool) -> dict[str, dict[str, str]]:
     """Map each server to its files."""
     found = {f"dns{port}": _render_resolver(port, view, table, desired) for port, (view, _) in assign_resolvers(table).items()}
-    sections = "".join(_list_listeners(table, desired)) + render_frontends(table, has_ipv6)
+    sections = "".join(_list_listeners(table, desired)) + render_frontends(table, desired.local, has_ipv6)
     if sections:
         found[PROXY] = {PROXY + CONF: PROXY_HEAD + sections}
     if has_ipv6 and has_udp_by_ipv6(table):
-        found[UDP_PROXY] = {UDP_PROXY + CONF: render_udp_proxy(table)}
+        found[UDP_PROXY] = {UDP_PROXY + CONF: render_udp_proxy(table, desired.local)}
     return found
 
 

@@ -39,6 +39,7 @@ frontend containers
     use_backend port%[dst_port]
 """
 # The visitors of one /64 share an address. The proxy calls that address, and the kernel makes it the source.
+# It calls from the project's gateway, because the kernel may choose that of another project, which can be removed.
 IPV6_FRONTEND = """
 frontend ipv6
     bind [{hidden}]:{port} transparent
@@ -48,7 +49,7 @@ frontend ipv6
 
 backend relay
     tcp-request content set-dst src,ipmask(32,64),crc32,mod({count}),add({first})
-    server kernel 0.0.0.0
+    server kernel 0.0.0.0 source {gateway}
 """
 
 
@@ -133,18 +134,23 @@ def has_udp_by_ipv6(table: Table) -> bool:
     return any(port.protocol != TCP and _takes_ipv6(port) for member in table.members.values() for port in member.ports)
 
 
-def render_udp_proxy(table: Table) -> str:
+def render_udp_proxy(table: Table, node: str) -> str:
     """Return that proxy's settings. They name no port, so no change of the project restarts it."""
-    return json.dumps({"address": str(_find_hidden(table)), "port": PROXY_PORT, "first": FIRST_RELAY, "count": RELAY_COUNT})
+    return json.dumps(_describe_ipv6_way(table, node))
 
 
-def render_frontends(table: Table, has_ipv6: bool) -> str:
+def _describe_ipv6_way(table: Table, node: str) -> dict[str, str | int]:
+    hidden = str(_find_hidden(table))
+    return {"hidden": hidden, "port": PROXY_PORT, "gateway": table.find_gateway(node), "first": FIRST_RELAY, "count": RELAY_COUNT}
+
+
+def render_frontends(table: Table, node: str, has_ipv6: bool) -> str:
     """Return the proxy's sections for the published ports. It has the closed ones too, to which no rule leads."""
     if not has_tcp_ports(table):
         return ""
     text = FRONTEND.format(resolver=table.resolver, port=PROXY_PORT)
     if has_ipv6:
-        text += IPV6_FRONTEND.format(hidden=_find_hidden(table), port=PROXY_PORT, count=RELAY_COUNT, first=FIRST_RELAY)
+        text += IPV6_FRONTEND.format(**_describe_ipv6_way(table, node))
     targets = {
         port.outer: f"{table.find_address(member, table.nodes[0])}:{port.inner}"
         for member in table.members.values()
