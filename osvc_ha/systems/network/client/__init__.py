@@ -19,7 +19,7 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.network.config import ADDRESSES, DETOURS, STARTED, UNREACHED, Config
 from osvc_ha.systems.network.state import Actual
 
-from . import devices, rules, servers, tracking
+from . import devices, rules, servers, tracking, udp_clients
 
 LOCK_SECONDS = 60.0
 ENGINE_BRIDGE = "docker0"
@@ -76,12 +76,12 @@ def _remove(config: Config, step: Step, host: Host) -> None:
 
 def _filter(config: Config, step: Step, host: Host) -> None:
     rules.load_rules(config, step.payload, host)
-    tracking.redirect_udp_clients(step.context)
+    udp_clients.redirect_clients(step.context)
 
 
 def _unfilter(config: Config, step: Step, host: Host) -> None:
     rules.remove_rules(config, host)
-    tracking.release_udp_clients(step.context)
+    udp_clients.release_clients(step.context)
 
 
 def _plug(config: Config, step: Step, host: Host) -> None:

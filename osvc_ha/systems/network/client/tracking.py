@@ -1,16 +1,13 @@
-"""Lets the kernel's rules see the packets that only pass a project's bridge, and ask anew about old clients of UDP.
+"""Lets the kernel's rules for routed packets see those that only pass a project's bridge.
 
-The way back to a visitor needs the first, and so does the twin of an update. Since version 27.3, Docker no longer asks for it.
+The way back to a visitor needs that, and so does the twin of an update. Since version 27.3, Docker no longer asks for it.
 """
 
 from __future__ import annotations
 
-from ipaddress import ip_address
 from pathlib import Path
 
-from osvc_ha.cluster.networks import UDP
 from osvc_ha.host import Host
-from osvc_ha.machine.flows import forget_flows_past, forget_flows_to
 from osvc_ha.machine.routes import SECONDS, run_ip
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.network.config import Config
@@ -39,25 +36,6 @@ def track_bridge(config: Config, desired: Desired, host: Host) -> None:
     # The proxy needs some route to the addresses that it calls, also on a node without a default one. Each project has its own.
     route = f"route replace {RELAYS} dev {config.bridge} metric {int(desired.table.subnet.network_address)}"
     run_ip(host, route, f"link set {config.bridge} type bridge nf_call_iptables 1")
-
-
-def redirect_udp_clients(desired: Desired) -> None:
-    """Lead those who have been sending to a published port as the new rules do."""
-    import psutil
-
-    own = {one.address for interface in psutil.net_if_addrs().values() for one in interface}
-    for port, container in _map_udp_ports(desired).items():
-        forget_flows_past(container, port, lambda called: called in own or ip_address(called) in RELAYS)
-
-
-def release_udp_clients(desired: Desired) -> None:
-    """Let them reach whoever has the port next, such as Compose."""
-    for container in {*_map_udp_ports(desired).values()}:
-        forget_flows_to(container)
-
-
-def _map_udp_ports(desired: Desired) -> dict[int, str]:
-    return {port.outer: address for address, ports in desired.open_ports.items() for port in ports if port.protocol == UDP}
 
 
 def _load_module(host: Host) -> None:
