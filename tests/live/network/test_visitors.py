@@ -66,6 +66,14 @@ for sender in senders:
     except OSError:
         pass
 """
+# Opens the work on `door`, without an agent.
+SWAP = """from pathlib import Path
+from types import SimpleNamespace
+from osvc_ha.agents.sources.cluster import Source
+from osvc_ha.host import Host
+from osvc_ha.project.apply.swapping import Swap, spell_diversion
+read = Source(Path("/root/cluster.json"), "", Host()).read
+swap = Swap("shop/svc/door", SimpleNamespace(host=Host(), read=read, seconds=30, run=lambda words: None))"""
 SEEN = """table ip seen {
   set senders { type ipv4_addr; flags dynamic; }
   chain arrive { type filter hook input priority 0; udp dport 7 add @senders { ip saddr }; }
@@ -91,7 +99,7 @@ def serve(lab, node):
 @pytest.fixture(scope="module")
 def shop(lab):
     """As with current Docker, the kernel's rules see no bridged packet by themselves. n2 checks sources strictly."""
-    addresses = "203.0.113.77/24 203.0.113.78/24 203.0.113.79/24 2001:db8::77/32 2001:db8::78/32 2001:db8:1::77/32"
+    addresses = "203.0.113.77/24 203.0.113.78/24 203.0.113.79/24 203.0.113.80/24 2001:db8::77/32 2001:db8::78/32 2001:db8:1::77/32"
     outside(lab, "sh", "-c", f"ip link set bridge0 mtu 1280; for one in {addresses}; do ip address add $one dev bridge0 nodad; done")
     for node in lab.nodes:
         lab.sh(node, f"ip route add 203.0.113.0/24 dev eth0; ip address add 2001:db8::{node[1:]}/32 dev eth0 nodad")
@@ -167,6 +175,18 @@ def test_a_client_of_udp_leaves_the_twin_of_an_update(shop):
     assert visit(shop, "udp", source="203.0.113.79", patience=1) == ["-"] * 3
     shop.sh("n2", shop.beside("", sys.executable, "-c", f"{begin}; end_diversions('trial', '{twin}', Host())"))
     assert visit(shop, "udp", source="203.0.113.79") == ["203.0.113.79"] * 3
+
+
+def test_a_client_of_udp_leaves_the_twin_of_a_killed_update(shop):
+    """The next update begins by removing what that one has left. Docker forgets the clients of a container that it stops."""
+    network, door = shop.sh("n2", "docker inspect -f {{.HostConfig.NetworkMode}} shop.door"), shop.find_address("shop", "door")
+    twin = str(ip_address(door) + 100)
+    shop.sh("n2", f"docker run -d --name shop.door_ --network {network} --ip {twin} --stop-signal KILL peer:lab httpd -f")
+    shop.sh("n2", shop.beside("", sys.executable, "-c", f"{SWAP}; swap._divert([spell_diversion('{door}', '{twin}')])"))
+    assert visit(shop, "udp", source="203.0.113.80", patience=1)[::2] == ["-"] * 2
+    shop.sh("n2", shop.beside("", sys.executable, "-c", f"{SWAP}; swap.prepare(False)"))
+    assert not shop.sh("n2", "docker ps -aqf name=shop.door_")
+    assert visit(shop, "udp", source="203.0.113.80") == ["203.0.113.80"] * 3
 
 
 def test_a_node_and_its_containers_reach_a_published_port(shop):
