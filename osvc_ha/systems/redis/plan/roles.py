@@ -214,6 +214,9 @@ def _beside(masters: tuple[str, ...], actual: Actual, desired: Desired) -> Part:
     other = masters[0]
     if here.role != "master":
         return _follow(other, actual, desired, f"{other} is the only master")
+    # The Sentinels learn of a failover one after the other, and for that moment no majority names anybody.
+    if succession := _describe_succession(here.node, actual):
+        return Part(Move.WAIT, succession)
     # Two nodes began a group at once without seeing each other. The one without data becomes the replica, else the later of the scope.
     first = min((here.node, other), key=desired.scope.index)
     if here.keys and actual.servers[other].keys:

@@ -106,6 +106,8 @@ def _join(role: Part, actual: Actual, desired: Desired) -> Iterator[Step]:
     right = here.answers and (here.role == "master" if role.move is Move.LEAD else here.master == role.master)
     if role.move is Move.WAIT and here.answers and here.role == "slave":
         right = here.master in actual.masters()
+    elif role.move is Move.WAIT and here.answers and len(actual.masters()) > 1:
+        right = False
     if not right:
         does = "waits for" if role.move is Move.WAIT else "takes"
         yield group_step("join", actual.local, f"{actual.local} {does} its role: {role.why}", desired)
