@@ -110,7 +110,8 @@ def launched(ending: str, hangup: str = "SIG_DFL") -> Iterator[Launched]:
 )
 def test_interrupted_run_leaves_no_process_and_no_file(numbers: tuple[int, ...], code: int) -> None:
     """Ctrl-C, an impatient second one, SIGTERM and a closed terminal leave nothing behind: paused, forked or unknown."""
-    with launched("time.sleep(60)") as run:
+    # Python handles a signal that comes just before a sleep only after that sleep.
+    with launched("for _ in range(600): time.sleep(0.1)") as run:
         assert len(run.left()) == 8
         for number in numbers:
             os.killpg(run.script.pid, number)
