@@ -32,8 +32,8 @@ def run(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iter
 
 @pytest.fixture
 def reserved() -> Iterator[Reserved]:
-    """One address and four ports that nobody else uses."""
-    with reserve(addresses=1, ports=4) as held:
+    """Three addresses and four ports that nobody else uses."""
+    with reserve(addresses=3, ports=4) as held:
         yield held
 
 
