@@ -96,7 +96,7 @@ def compose(files: tuple[str, ...], folder: Path, yes: bool, deploy: bool, dry_r
     if dry_run or not (yes or deploy):
         result = sources.convert_source(source, find_generation(project, host) if cluster else "", cluster, host)
         document = _write_folder(source, result, folder, cluster, dry_run, form)
-        return shape.show(form, {**document, "messages": [], "done": False}, _advise(result) if cluster else ())
+        return shape.show(form, {**document, "messages": [], "done": False}, _advise(result, cluster, host) if cluster else ())
     orders = Orders(seconds, shape.progress(), host)
     with open_change(project, orders) as writer:
         deployment = _describe_deployment(source, writer, orders)
@@ -176,10 +176,15 @@ def _write_folder(source: Source, result: Import, folder: Path, cluster: Cluster
     return {"services": list(result.places()), "keys": keys, "difference": difference, "containers": count_fates(result), "edited": edited}
 
 
-def _advise(result: Import) -> list[str]:
+def _advise(result: Import, cluster: Cluster, host: Host) -> list[str]:
     accepted = result.choices.accept
     left = [change for change in list_changes(result) if not is_accepted(change.key, accepted)]
-    return [*(f"! needs `--accept {change.key}`: {change.what}" for change in left), "nothing runs differently yet; add --yes to import it"]
+    lines = [f"! needs `--accept {change.key}`: {change.what}" for change in left]
+    try:
+        importing.refuse_exposure(result.choices.namespace, cluster, host)
+    except HaError as error:
+        return [*lines, f"! {error}", "nothing runs differently yet; until that is fixed, --yes refuses the import"]
+    return [*lines, "nothing runs differently yet; add --yes to import it"]
 
 
 def _import(keep_timers: bool, no_backup: bool, form: str, deployment: Deployment, writer: Writer, document: Mapping[str, Any]) -> None:

@@ -30,6 +30,7 @@ FIRST: tuple[Check, ...] = (
     Check("stonith", cluster.check_stonith),
     Check("heartbeat", cluster.check_heartbeats),
     Check("links", cluster.check_links),
+    Check("network", cluster.check_network),
     Check("takeover", cluster.check_takeover),
     Check("frozen nodes", cluster.check_frozen_nodes),
     Check("blackout", boot.check_blackout),

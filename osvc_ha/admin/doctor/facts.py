@@ -209,6 +209,7 @@ class Facts:
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
     unasked: the services whose servers were not asked without a login.
     unguarded: what this machine lacks for the guard, one sentence each.
+    exposure: of the traffic to the other nodes; None if it is encrypted, or stays in a private network.
     rowless: the usual names of the programs that have no check of their own.
     postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
     """
@@ -252,6 +253,7 @@ class Facts:
     unasked: tuple[str, ...] = ()
     unguarded: tuple[str, ...] = ()
     has_watchdog: bool = False
+    exposure: Finding | None = None
 
 
 @dataclass(frozen=True)

@@ -145,6 +145,7 @@ def _add_agent_facts(facts: Facts, om: Om, settings: Settings, host: Host) -> tu
         facts,
         agent=parsing.add_clocks(agent, _read_clocks(agent, host)),
         links=read_links(cluster, host),
+        exposure=network.judge_exposure(addressed, host),
         boot=read_boot(agent, host),
         unguarded=tuple(f"{step.on}: {step.why}" for step in list_missing_parts(om.version, host)),
         has_watchdog=WATCHDOG.exists(),

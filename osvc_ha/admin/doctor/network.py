@@ -1,4 +1,4 @@
-"""Reads what the doctor needs to know of the other nodes: their distance, the MTU, and their clocks."""
+"""Reads what the doctor needs to know of the other nodes: their distance, the MTU, the encryption on the way, and their clocks."""
 
 from __future__ import annotations
 
@@ -21,9 +21,11 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.deadline import TooLate, alarm
+from osvc_ha.machine.exposure import find_exposure
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.node.follower.probes import list_places, measure_links
 from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.plugins.findings import Finding, unknown, warn
 from osvc_ha.plugins.sentinel.endpoints import resolve
 
 # Reads how far the other nodes are, and whether packets of the full size reach them.
@@ -41,6 +43,15 @@ def read_links(cluster: Cluster, host: Host) -> Links:
     answering = [link.node for link in measured if link.round_trip is not None]
     lost = of_each(lambda node: _find_vanishing_mtu(places[node][0], host), answering)
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})
+
+
+def judge_exposure(cluster: Cluster, host: Host) -> Finding | None:
+    """Return what is wrong with the ways to the other nodes; None if each is private. cluster: with the nodes' addresses."""
+    try:
+        exposure = find_exposure(cluster, host)
+    except HaError as error:
+        return unknown(f"the routes to the other nodes cannot be read: {error}")
+    return warn(exposure.found, exposure.remedy) if exposure else None
 
 
 def _find_vanishing_mtu(address: str, host: Host) -> int | None:

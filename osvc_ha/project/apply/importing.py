@@ -16,8 +16,10 @@ from osvc_ha.cluster.imported import DIGEST
 from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.cluster.projects import list_projects
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
 from osvc_ha.machine.engine.values import RestartPolicy
+from osvc_ha.machine.exposure import find_exposure
 from osvc_ha.planner.errors import HaError, UnsafePlan
 from osvc_ha.project.backup import taking
 from osvc_ha.project.ledger.writer import Reader, Writer
@@ -54,6 +56,14 @@ def refuse_without_quorum(project: str, cluster: Cluster) -> None:
         return
     first = "add a third node or an arbitrator (docs/doctor.md), and " if len(cluster.nodes) < LEAST_VOTES else ""
     raise UnsafePlan(f"cluster.quorum is off, so both sides of a split would run {project}; {first}run: {spell_quorum(cluster.agent)}")
+
+
+def refuse_exposure(project: str, cluster: Cluster, host: Host) -> None:
+    """Raise UnsafePlan if a new project's data would travel between the nodes for anybody on the way to read."""
+    if project in list_projects(cluster):
+        return
+    if exposure := find_exposure(cluster, host):
+        raise UnsafePlan(f"{exposure.found}, and so would the data and passwords of {project}; run: {exposure.remedy}")
 
 
 def describe_deployment(source: Source, current: Revision | None, orders: Orders) -> Deployment:
@@ -107,6 +117,7 @@ def refuse_import(deployment: Deployment) -> None:
     project = result.choices.namespace
     refuse_unfinished_end(project, deployment.current, orders)
     refuse_without_quorum(project, orders.read())
+    refuse_exposure(project, orders.read(), orders.host)
     refuse_deploy(result, orders.read())
     known = deployment.current.changes if deployment.current else ()
     if known is not None and not deployment.is_restore:

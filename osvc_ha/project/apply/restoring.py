@@ -60,6 +60,7 @@ def choose_backup(order: Order, orders: Orders) -> Choice:
     project = order.project
     cluster = orders.read()
     importing.refuse_without_quorum(order.name, cluster)
+    importing.refuse_exposure(order.name, cluster, orders.host)
     opened, errors = repositories.open_repositories(order.settings.list_repositories(project), orders)
     _, newest = repositories.choose_point(opened, order.point, project)
     whole = None if order.point else repositories.find_newest_whole(opened)

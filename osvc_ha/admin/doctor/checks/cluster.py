@@ -293,6 +293,15 @@ BEAT_TRIPS = 4
 REPEAT_SECONDS = 1.0
 
 
+def check_network(facts: Facts) -> Finding:
+    """Check that the nodes' traffic stays private. By default, neither replication nor a project's tunnels are encrypted."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if len(facts.agent.members) < 2:
+        return ok("one node")
+    return facts.exposure or ok("no other node is reached across a public network outside of a VPN")
+
+
 def check_links(facts: Facts) -> Finding:
     """Check the links to the other nodes.
 

@@ -141,7 +141,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
         "without `-S /run/x`",
         "systemctl edit haproxy",
     ),
-    ("network", {"own": {"network": Finding(WARN, "a public network", "om node set")}}, WARN, "a public network", "om node set"),
+    ("network", {"exposure": Finding(WARN, "a public network", "osvc-ha init")}, WARN, "a public network", "osvc-ha init"),
     (
         "drbd",
         {"own": {"drbd": NO_MODULE}},

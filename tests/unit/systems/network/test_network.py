@@ -1,4 +1,4 @@
-"""The labels of a network, its detours, its doctor, and the waits for a container of another service."""
+"""The labels of a network, its detours, and the waits for a container of another service."""
 
 import json
 
@@ -12,7 +12,6 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
 from osvc_ha.systems.network.client import devices
-from osvc_ha.systems.network.doctor import examine
 from osvc_ha.systems.network.node import choose_detours
 from osvc_ha.systems.network.state import Actual
 
@@ -75,16 +74,6 @@ class Answering(Host):
 
     def sleep(self, seconds):
         self.clock += seconds
-
-
-@pytest.mark.parametrize(
-    ("address", "kind", "verdict"), [("93.184.216.34", "", "warn"), ("93.184.216.34", "wireguard", "ok"), ("100.64.0.2", "", "ok")]
-)
-def test_the_doctor_warns_of_a_public_network_without_a_vpn(tmp_path, address, kind, verdict):
-    """No packet is sent for that."""
-    (tmp_path / "addresses.json").write_text(json.dumps({"n2": address}))
-    host = Answering(lambda line: Completed(0, json.dumps([{"dev": "eth0", "linkinfo": {"info_kind": kind}}]), ""))
-    assert examine([{"directory": str(tmp_path)}], "3", host).verdict.value == verdict
 
 
 def wait_for(condition, state_at, avail="up", alive=True):
