@@ -7,9 +7,11 @@ from pathlib import Path
 import click
 
 from osvc_ha.agents.closing import restrict_service
+from osvc_ha.cluster.closed_listeners import OF_LISTENER
 from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
+from osvc_ha.node.follower.firewall import restrict_listeners_here
 from osvc_ha.plugins.terminal import options
 
 
@@ -25,6 +27,7 @@ def command(service: str | None, snapshot: Path | None, node: str) -> None:
     cluster = options.Source(snapshot, node, host).read()
     found = cluster.object(service)
     restrictions = restrict_service(found, cluster, host)
+    restrictions += (restriction for restriction in restrict_listeners_here(cluster)[0] if restriction.service == found.path)
     if restrictions:
         firewall.close_ports(restrictions, host)
     else:
@@ -33,5 +36,6 @@ def command(service: str | None, snapshot: Path | None, node: str) -> None:
         click.echo(f"{found.path}: port {' '.join(map(str, restriction.ports))} accepts only {' '.join(restriction.sources)}")
     closed = {restriction.path for restriction in restrictions}
     for record in firewall.list_records(host):
-        if record.service == found.path and record.path not in closed:
+        # HAProxy keeps a listener whose labels are wrong, so only the node process can tell when its rules may end.
+        if record.service == found.path and record.path not in closed and OF_LISTENER not in record.path:
             firewall.open_ports(record.path, host)

@@ -7,7 +7,7 @@ import click
 from osvc_ha.admin.operations.creating import Order, create_service
 from osvc_ha.admin.operations.creation import KINDS
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cli.url import urls_of
+from osvc_ha.cli.url import tell_admitted, urls_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import store_listeners, store_of
 from osvc_ha.cluster.types import Cluster, full_path
@@ -31,9 +31,11 @@ def command(kind: str, service: str, pairs: tuple[str, ...], seconds: int, via: 
     \b
     osvc-ha create postgres prod/svc/pg --env image=postgres:17
     osvc-ha create redis prod/svc/redis --env redis.maxmemory=1gb --yes
+    osvc-ha create mongodb prod/svc/mongo --env osvc.nodes_only.allow=10.0.0.0/8 --yes
     osvc-ha create app prod/svc/shop --env image=example/shop:1.4 --env osvc.bind.db=prod/svc/pg --yes
 
     It checks every node, picks free ports, and prints the commands of OpenSVC that it runs. Repeat it after an interruption.
+    A store accepts only the nodes, bound applications, and the networks in osvc.nodes_only.allow.
     """
     if not all("=" in pair and "\n" not in pair for pair in pairs):
         raise ConfigError("--env: write NAME=VALUE, on one line")
@@ -43,6 +45,8 @@ def command(kind: str, service: str, pairs: tuple[str, ...], seconds: int, via: 
     url = _working_url(path, orders.read(), seconds, orders.host) if yes else ""
     last = (url or _describe_running(path, orders.read())) if yes else shape.UNCONFIRMED
     shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
+    if yes:
+        tell_admitted(path, orders.read())
 
 
 def _describe_running(path: str, cluster: Cluster) -> str:

@@ -32,7 +32,7 @@ def command(ctx: click.Context, snapshot: Path | None, node: str, form: str) -> 
     cluster = reader.read()
     found = discover(cluster, cluster.containers)
     problems = found.problems + clashes(cluster, found.listeners) + reader.problems
-    document = {"listeners": listing.list_listener_rows(found), "problems": listing.list_problem_rows(problems)}
+    document = {"listeners": listing.list_listener_rows(found, cluster), "problems": listing.list_problem_rows(problems)}
     if form == "json":
         shape.show(form, document, [])
     else:

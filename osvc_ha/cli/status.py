@@ -207,7 +207,7 @@ def _page(
         "stores": data,
         "links": [link._asdict() for link in links],
         "broken_links": [list(pair) for pair in broken_links],
-        "listeners": listing.list_listener_rows(found),
+        "listeners": listing.list_listener_rows(found, cluster),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),
         "problems": listing.list_problem_rows(found.problems + reader.problems + clashes(cluster, found.listeners)),

@@ -10,6 +10,7 @@ import click
 
 from osvc_ha.agents.service_login import files_of
 from osvc_ha.cluster.bindings import access_of, bindings_of
+from osvc_ha.cluster.closed_listeners import describe_admitted
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at, store_listeners, store_of
 from osvc_ha.cluster.types import Cluster
@@ -34,10 +35,12 @@ def command(service: str, name: str, revealed: bool, form: str) -> None:
     osvc-ha url prod/svc/shop
     psql "$(osvc-ha url prod/svc/shop db --password)"
 
-    With NAME, a listener or a binding, only that URL is shown.
+    With NAME, a listener or a binding, only that URL is shown. A new store accepts only the nodes, until its label
+    osvc.nodes_only.allow names others.
     """
     host = Host()
-    every = dict(urls_of(service, options.Source(None, "", host).read(), revealed, host))
+    cluster = options.Source(None, "", host).read()
+    every = dict(urls_of(service, cluster, revealed, host))
     if not every:
         raise ConfigError(f"{service}: has no listener and no binding; add one (docs/labels.md)")
     if name and name not in every:
@@ -45,6 +48,15 @@ def command(service: str, name: str, revealed: bool, form: str) -> None:
     urls = {name: every[name]} if name else every
     lines = urls.values() if len(urls) == 1 else (f"{key.ljust(max(map(len, urls)))}   {url}" for key, url in urls.items())
     click.echo(json.dumps({"urls": urls}) if form == "json" else "\n".join(lines), file=unfiltered_stdout() if revealed else None)
+    # With --password, the URL mostly goes straight to a client on this node.
+    if not revealed:
+        tell_admitted(cluster.object(service).path, cluster)
+
+
+def tell_admitted(path: str, cluster: Cluster) -> None:
+    """Say who reaches a service's closed listeners, on stderr, because scripts read the URL from stdout."""
+    if sentence := describe_admitted(path, cluster):
+        click.echo(sentence, err=True)
 
 
 def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator[tuple[str, str]]:

@@ -65,6 +65,7 @@ __all__ = [
     "discover",
     "discover_here",
     "list_listeners",
+    "list_wanted_listeners",
     "placement_of",
 ]
 
@@ -84,6 +85,21 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
     which keep their ports.
     """
     problems: list[Problem] = []
+    found, labelled = _read_services(cluster, problems)
+    seen = containers_in(containers)
+    resources = names_of_resources(cluster) if seen else {}
+    for container in seen:
+        found.extend(_of_container(container, owner_of(container, resources), labelled, cluster.local, problems))
+    listeners = _without_clashes(
+        found, problems, {container.path: -container.made for container in seen if not container.running}, frozenset(held)
+    )
+    problems.extend(_plain_redis(cluster, listeners))
+    problems.extend(unbound(cluster, listeners))
+    return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda problem: (problem.path, problem.label, problem.message))))
+
+
+def _read_services(cluster: Cluster, problems: list[Problem]) -> tuple[list[Listener], set[str]]:
+    """Return the listeners that the services ask for, and the services with labels. Mistakes are appended to ``problems``."""
     found: list[Listener] = []
     labelled: set[str] = set()
     usable = {name: node for name, node in cluster.nodes.items() if is_of(NODE, name)}
@@ -98,16 +114,12 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
         if wanted:
             problems.extend(misplaced)
             found.extend(wanted if placed else ())
-    seen = containers_in(containers)
-    resources = names_of_resources(cluster) if seen else {}
-    for container in seen:
-        found.extend(_of_container(container, owner_of(container, resources), labelled, cluster.local, problems))
-    listeners = _without_clashes(
-        found, problems, {container.path: -container.made for container in seen if not container.running}, frozenset(held)
-    )
-    problems.extend(_plain_redis(cluster, listeners))
-    problems.extend(unbound(cluster, listeners))
-    return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda problem: (problem.path, problem.label, problem.message))))
+    return found, labelled
+
+
+def list_wanted_listeners(cluster: Cluster) -> list[Listener]:
+    """Return the listeners of the services, also those that ask for one port. Only a node's HAProxy knows which of these has it."""
+    return _read_services(cluster, [])[0]
 
 
 @keep_last_answer

@@ -20,10 +20,13 @@ KEYWORDS: Mapping[str, Mapping[str, int]] = MappingProxyType(
         "haproxy": {"relay_port": 0},
         "mongo": {"port": 27017},
         "patroni": {"port": 5432, "rest_port": 8008},
+        "pgbouncer": {"port": 6432},
         "postgres": {"port": 5432},
         "redis": {"port": REDIS_PORT, "sentinel_port": 26379},
     }
 )
+# The exceptions: their port is for clients, so it is closed only like the listeners of its service.
+FOR_CLIENTS = ("pgbouncer",)
 
 
 def list_systems(service: Object) -> list[str]:

@@ -1,6 +1,6 @@
 """The ports of a service that only the nodes may reach: its members' own, and those of ``osvc.nodes_only`` in its [env].
 
-Pure; machine/firewall.py closes them.
+Pure; machine/firewall.py closes them. closed_listeners.py has the ports of its listeners.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ from osvc_ha.planner.errors import ConfigError, Unfit
 
 NODES_ONLY = "osvc.nodes_only"
 ALLOW = f"{NODES_ONLY}.allow"
+# With this, the ports for clients are closed too. The stores' templates set it, so a store from before them stays open.
+LISTENERS = f"{NODES_ONLY}.listeners"
 # With BOUND, a container on a node does not count as that node.
 CONTAINERS = f"{NODES_ONLY}.containers"
 ALL = "all"
@@ -73,7 +75,7 @@ def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[List
             why = f"which is the clients' port of {listener.key}; choose another port, or write {OPEN}"
             raise ConfigError(f"{service.path}: {NODES_ONLY} has {listener.port}, {why}")
     nodes = list_node_addresses(cluster)
-    found = Restriction(cluster.id, service.path, ports, sorted({*nodes, *_read_allowed(service)}))
+    found = Restriction(cluster.id, service.path, ports, sorted({*nodes, *read_allowed(service)}))
     if not is_private(service):
         return found._replace(guests=sorted(_list_guests(service, cluster))) if member_ports.list_systems(service) else found
     if (written := read_words(service, CONTAINERS)) != [BOUND]:
@@ -88,7 +90,7 @@ def restrict_members(
     service: Object, system: str, ports: Collection[int], cluster: Cluster, peers: Iterable[str] = ()
 ) -> Restriction | None:
     """Return the restriction of the members' ports that the label does not name; None without any. ConfigError for a wrong label."""
-    if read_words(service, NODES_ONLY) == [OPEN]:
+    if is_left_open(service, system):
         return None
     labelled = read_restriction(service, cluster, ())
     left = sorted(port for port in ports if not (labelled and port in labelled.ports))
@@ -99,7 +101,7 @@ def restrict_members(
         cluster.id,
         f"{service.path}{OF_SYSTEM}{system}",
         left,
-        sorted({*nodes, *peers, *_read_allowed(service)}),
+        sorted({*nodes, *peers, *read_allowed(service)}),
         guests=sorted(_list_guests(service, cluster)),
         only_at=nodes if any(listener.port in left for listener in list_listeners(cluster)) else (),
     )
@@ -108,6 +110,19 @@ def restrict_members(
 def list_node_addresses(cluster: Cluster) -> list[str]:
     """Return the known address of each node, sorted."""
     return sorted(filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items())))
+
+
+def closes_listeners(service: Object) -> bool:
+    """Do its labels close the ports for clients? A wrong value counts, so that it opens nothing."""
+    written = " ".join(read_words(service, LISTENERS)).lower()
+    return bool(written) and written not in values.FALSE and read_words(service, NODES_ONLY) != [OPEN]
+
+
+def is_left_open(service: Object, system: str) -> bool:
+    """Do its labels leave the ports of a system's servers open to everybody?"""
+    if system in member_ports.FOR_CLIENTS:
+        return not closes_listeners(service)
+    return read_words(service, NODES_ONLY) == [OPEN]
 
 
 def is_private(service: Object) -> bool:
@@ -151,7 +166,8 @@ def _list_guests(store: Object, cluster: Cluster) -> Iterable[str]:
             yield path
 
 
-def _read_allowed(service: Object) -> Iterable[str]:
+def read_allowed(service: Object) -> Iterable[str]:
+    """Yield the networks that a service admits beside the nodes. ConfigError for a wrong label."""
     for word in read_words(service, ALLOW):
         try:
             yield values.network(word)

@@ -1,4 +1,4 @@
-"""Who reaches the members of a real Redis from its template. The node, its firewall and the clients are in namespaces of this test."""
+"""Who reaches the members and listeners of a real Redis from its template. The node and the clients are in namespaces of this test."""
 
 import json
 import shlex
@@ -17,7 +17,7 @@ from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from tests.support.nodes import namespaces
 
-LACKING = [name for name in ("nft", "iptables-legacy", "redis-sentinel") if not shutil.which(name)]
+LACKING = [name for name in ("nft", "iptables-legacy", "redis-sentinel", "haproxy") if not shutil.which(name)]
 WHY_NOT = namespaces.why_not() or (f"no {LACKING[0]}" if LACKING else "")
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 OSVC_HA = str(Path(sys.executable).with_name("osvc-ha"))
@@ -48,9 +48,9 @@ class Lab:
     def sh(self, line):
         return self.machines.shell("n1", line).strip()
 
-    def declare(self, local="n1"):
+    def declare(self, local="n1", home=None):
         nodes = {name: {"alive": True, "labels": {"osvc_ha_address": address}} for name, address in self.nodes.items()}
-        objects = {CACHE: {"scope": [local], "instances": {local: {"avail": "up"}}, "config": self.config}}
+        objects = {CACHE: {"scope": [home or local], "instances": {home or local: {"avail": "up"}}, "config": self.config}}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": local, "cluster": {"id": "lab", "name": "lab"}}
         self.sh(f"cd /root; printf %s {shlex.quote(json.dumps({**head, 'nodes': nodes, 'objects': objects}))} >new; mv new cluster.json")
 
@@ -58,8 +58,8 @@ class Lab:
         keywords = "--set launch=true --set port=16379 --set directory=/var/lib/cache"
         return f"{OSVC_HA} resource redis {verb} --service {CACHE} {SNAPSHOT} {keywords}"
 
-    def list_open(self, source, seconds=0.5):
-        """Return the members' ports that take a connection from that address."""
+    def list_open(self, source, seconds=0.5, ports=PORTS):
+        """Return the ports that take a connection from that address."""
 
         def connects(port):
             with suppress(OSError), socket.create_connection((NODE, port), seconds, (source, 0)):
@@ -67,7 +67,7 @@ class Lab:
             return False
 
         with ThreadPoolExecutor(initializer=self.machines.join_network) as outside:
-            return [port for port, is_open in zip(PORTS, outside.map(connects, PORTS)) if is_open]
+            return [port for port, is_open in zip(ports, outside.map(connects, ports)) if is_open]
 
     def list_open_during(self, line):
         """Run a line on the node, and return the ports that the outsider has reached meanwhile, or right after it."""
@@ -130,6 +130,38 @@ def test_the_node_process_closes_running_members_and_follows_the_labels(lab):
     change({"osvc.nodes_only.allow": "", "port": "6380"}, [])
     assert lab.list_open(PEER) == PORTS
     change({"osvc.nodes_only": "none"}, PORTS)
+
+
+def test_the_listeners_are_for_the_nodes_until_a_label_names_others(lab):
+    """The store runs on another node, and has a listener for replicas. Without the template's label it is a store from before that."""
+    ports = [6379, 6380, 6390]
+    lab.env.update({"osvc.l4.auth": "", "osvc.l4.read.port": "6380", "osvc.l4.read.target_port": "16379"})
+    lab.env["osvc.l4.read.check"] = "redis-replica"
+    lab.sh(f"setsid {OSVC_HA} node {SNAPSHOT} >/root/node.log 2>&1 </dev/null &")
+
+    def change(labels, for_nodes, for_outsider):
+        lab.env.update(labels)
+        lab.declare(home="n2")
+        lab.sh(f"{OSVC_HA} resource haproxy start --service prod/svc/ingress {SNAPSHOT}")
+
+        def is_in_force():
+            return (lab.list_open(PEER, ports=ports), lab.list_open(OUTSIDER, ports=ports)) == (for_nodes, for_outsider)
+
+        wait_until(f"open ports {for_outsider} with {labels}", is_in_force, 40, 0.1)
+
+    change({}, [6379, 6380], [])
+    lab.sh(f'for address in 127.0.0.1 {NODE}; do timeout 5 bash -c "</dev/tcp/$address/6379" || exit; done')
+    change({"osvc.l4.port": "6390"}, [6380, 6390], [])
+    change({"osvc.nodes_only.allow": OUTSIDER}, [6380, 6390], [6380, 6390])
+    change({"osvc.nodes_only.allow": ""}, [6380, 6390], [])
+    # HAProxy keeps a listener whose labels are misspelt.
+    lab.env.update({"osvc.l4.read.chekc": "redis", "osvc.l4.port": "6379"})
+    lab.declare(home="n2")
+    lab.sh(f"{OSVC_HA} close-ports {CACHE} {SNAPSHOT}")
+    assert (lab.list_open(PEER, ports=ports), lab.list_open(OUTSIDER, ports=ports)) == ([6380, 6390], [])
+    del lab.env["osvc.l4.read.chekc"]
+    del lab.env["osvc.nodes_only.listeners"]
+    change({}, [6379, 6380], [6379, 6380])
 
 
 def test_no_member_starts_without_its_rules(lab):

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.facts import NodePorts, OpenService
-from osvc_ha.agents.closing import read_restrictions
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.labels import discover
@@ -17,13 +16,14 @@ from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
+from osvc_ha.node.follower.firewall import read_node_restrictions
 from osvc_ha.planner.errors import HaError
 
 
 def read_node_ports(cluster: Cluster, host: Host) -> NodePorts:
     """Compare the published ports with the labels, and the labels with this node's kernel. cluster: with the nodes' addresses."""
     listeners = discover(cluster).listeners
-    restrictions, mistakes = read_restrictions(cluster, host)
+    restrictions, mistakes = read_node_restrictions(cluster, host)
     unlabelled = []
     for path, service in sorted(cluster.objects.items()):
         ports = _find_unlabelled(service, listeners)

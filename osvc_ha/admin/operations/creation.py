@@ -11,6 +11,7 @@ from osvc_ha.cluster.agent_words import Words, list_creation_words
 from osvc_ha.cluster.bindings import access_of, beside, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import covers
+from osvc_ha.cluster.node_ports import read_allowed
 from osvc_ha.cluster.our_resources import front_of, is_of, values_of
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.stores import KINDS as STORES
@@ -92,6 +93,7 @@ def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Clu
             raise ConfigError(f"--env {key}: the template has no such value; docs/templates/{kind.template}.md lists them")
         if path in cluster.objects and cluster.objects[path].env.get(key) != values[key]:
             raise ConfigError(f"--env {key}: {path} exists with another value, and stays as it is; choose another name")
+    _refuse_wrong_networks(Creation(path, kind, values, False).planned(templates[kind.template], cluster.nodes))
     ingress = ingress_of(cluster)
     if name == "ingress" and ingress and path not in cluster.objects:
         if not values.keys() & {"bind", "nodes"}:
@@ -120,6 +122,11 @@ def list_creations(name: str, path: str, values: Mapping[str, str], cluster: Clu
         if (where in cluster.objects and not _has_system(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
+
+
+def _refuse_wrong_networks(new: Object) -> None:
+    """Raise ConfigError for a wrong network among those that a service admits. The agents would make it, and then fail to start it."""
+    list(read_allowed(new))
 
 
 def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str | None:

@@ -5,8 +5,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 
-from osvc_ha.agents.closing import read_restrictions
-from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, Restriction, read_words
+from osvc_ha.agents.closing import _is_real, read_restrictions
+from osvc_ha.cluster.closed_listeners import OF_LISTENER, restrict_listeners
+from osvc_ha.cluster.labels import discover_here
+from osvc_ha.cluster.node_ports import NODES_ONLY, OF_SYSTEM, Restriction, is_left_open, read_words
+from osvc_ha.cluster.our_resources import fronts_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
@@ -25,13 +28,33 @@ def select_inputs(cluster: Cluster) -> object:
     return labels, cluster.resolved, services
 
 
+def read_node_restrictions(cluster: Cluster, host: Host) -> tuple[list[Restriction], dict[str, str]]:
+    """Return all that this node closes, for its services and for the listeners of its HAProxy; and the mistakes by service."""
+    of_services, mistakes = read_restrictions(cluster, host)
+    of_listeners, more = restrict_listeners_here(cluster)
+    return [*of_services, *of_listeners], {**more, **mistakes}
+
+
+def restrict_listeners_here(cluster: Cluster) -> tuple[list[Restriction], dict[str, str]]:
+    """Return the restrictions of the listeners on this machine, and the mistakes by service."""
+    if _is_real(cluster) and cluster.local in fronts_of(cluster):
+        return restrict_listeners(cluster)
+    return [], {}
+
+
 def _is_opened_by_label(record: firewall.Record, service: Object) -> bool:
     """Has a label ended these rules?
 
     Members need no label to be closed. Their own rules end when it opens their ports, or names them itself.
     """
     words = read_words(service, NODES_ONLY)
-    return record.path == service.path or words == [OPEN] or all(str(port) in words for port in record.ports)
+    system = record.path.partition(OF_SYSTEM)[2]
+    return record.path == service.path or is_left_open(service, system) or all(str(port) in words for port in record.ports)
+
+
+def _has_other_listener(record: firewall.Record, cluster: Cluster) -> bool:
+    """Does a listener that does not ask for these rules have their port now? HAProxy then goes on listening there."""
+    return any(listener.port in record.ports for listener in discover_here(cluster).listeners)
 
 
 class Firewall:
@@ -55,7 +78,7 @@ class Firewall:
             self._inputs = inputs
 
     def _enforce(self, cluster: Cluster) -> None:
-        wanted, mistakes = read_restrictions(cluster, self._host)
+        wanted, mistakes = read_node_restrictions(cluster, self._host)
         for _, mistake in mistakes.items() - self._mistakes.items():
             LOG.warning("%s", mistake)
         self._mistakes = mistakes
@@ -79,7 +102,10 @@ class Firewall:
 
     def _is_obsolete(self, record: firewall.Record, cluster: Cluster) -> bool:
         service = cluster.objects.get(record.service)
-        if service and service.config and cluster.local in service.scope and _is_opened_by_label(record, service):
+        if OF_LISTENER in record.path:
+            if _has_other_listener(record, cluster):
+                return True
+        elif service and service.config and cluster.local in service.scope and _is_opened_by_label(record, service):
             return True
         # A server outlives its place in the config, and an agent that has just started may not know its service.
         if any(port in record.ports for _, port in self._host.listening()):

@@ -10,7 +10,9 @@ from typing import Any
 import click
 lazy from rich.cells import cell_len
 
+from osvc_ha.cluster.closed_listeners import map_admitted
 from osvc_ha.cluster.listeners import Discovery, Problem
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine.output import clean
 
 # Tables and text for terminals of any width. Names are never cut: columns that do not fit get lines of their own.
@@ -142,8 +144,9 @@ def _measure_text(text: str) -> int:
     return cell_len(text)
 
 
-def list_listener_rows(found: Discovery) -> list[dict[str, Any]]:
+def list_listener_rows(found: Discovery, cluster: Cluster) -> list[dict[str, Any]]:
     """Return one row per listener, as in `--format json`."""
+    admitted = map_admitted(cluster)
     return [
         {
             "listener": listener.key,
@@ -153,6 +156,7 @@ def list_listener_rows(found: Discovery) -> list[dict[str, Any]]:
             "check": f"{listener.check.name}:{listener.http_path}" if listener.http_path else listener.check.name,
             "nodes": {name: where.value for name, where in listener.nodes},
             **({"target_host": listener.target_host} if listener.target_host else {}),
+            **({"only_for": ["nodes", *admitted[listener.port]]} if listener.port in admitted else {}),
         }
         for listener in found.listeners
     ]
@@ -165,12 +169,15 @@ def list_problem_rows(problems: Sequence[Problem]) -> list[dict[str, str]]:
 
 def make_listener_table(rows: Sequence[dict[str, Any]]) -> Table:
     """Return the rows as a table. A node in parentheses gets no new clients."""
-    table = make_table(("listener", "port", "to", "check", "nodes", "from"))
+    titles = ("listener", "port", "to", "check", "nodes", "from")
+    has_closed = any("only_for" in row for row in rows)
+    table = make_table((*titles, "only for") if has_closed else titles)
     for row in rows:
         where = " ".join(name if state == "ready" else f"({name} {state})" for name, state in row["nodes"].items())
-        table.add_row(
-            row["listener"], str(row["port"]), str(row["target_port"]), row["check"], row.get("target_host", where), row["source"]
-        )
+        cells = [row["listener"], str(row["port"]), str(row["target_port"]), row["check"], row.get("target_host", where), row["source"]]
+        if "only_for" in row:
+            cells.append(" ".join(row["only_for"]))
+        table.add_row(*cells)
     return table
 
 

@@ -63,7 +63,7 @@ echo c > /run/sysrq-trigger
 """
 # What the drop-in of the agent's unit does before a daemon starts. A release has no such command, and fails.
 HOLD = f"test ! -e {PROGRAM} || {PROGRAM} hold >/var/log/hold.log 2>&1 </dev/null"
-# The tests ask the members of these templates from outside of the nodes.
+# The tests ask the members and listeners of these templates from outside of the nodes.
 OBSERVED = ("redis", "mongodb", "postgres-patroni")
 ADMIT_OUTSIDER = f"--env osvc.nodes_only.allow={OUTSIDER}"
 # On a busy machine agent 3 looks for a simple app before it runs, and calls the start failed. The trigger waits for it.

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +19,7 @@ from osvc_ha.host import Completed
 from osvc_ha.lab.mongo_program import find_mongod
 from tests.support.calls.pasted import NODES, Block, blocks, packages_in, page
 from tests.support.clusters import opensvc2
-from tests.support.clusters.agent_lab import CRASH, CRASH_FILE, Agent, Blueprint
+from tests.support.clusters.agent_lab import ADMIT_OUTSIDER, CRASH, CRASH_FILE, Agent, Blueprint
 from tests.support.clusters.ha_lab import TEMPLATES, HaLab
 from tests.support.inputs import released
 from tests.support.nodes import boot_image
@@ -88,6 +88,11 @@ def packaged(agent: Agent, image: Path) -> Contents:
     return Contents(mounts, files, {**links, **own.links})
 
 
+def add_options(found: Iterable[Block], after: str, options: str) -> list[Block]:
+    """A page's blocks, with more options after these words. The tests' writers are outside of the nodes, and have to be admitted."""
+    return [replace(one, text=one.text.replace(after, f"{after} {options}")) for one in found]
+
+
 class FarBootingMachines(FarMachines, BootingMachines):
     """Nodes that boot, and reach each other through the delay line."""
 
@@ -113,16 +118,16 @@ class BootLab(HaLab):
         """The page, up to its first write and its doctor."""
         for name in NODES:
             self.unpack(name)
-        self.paste(blocks(self.agent.version), "1. The agent", "2. osvc_ha", "3. Redis")
+        start = add_options(blocks(self.agent.version), "redis.conf", ADMIT_OUTSIDER)
+        self.paste(start, "1. The agent", "2. osvc_ha", "3. Redis")
         hook = f"hook#crash.events={CRASH_EVENTS[self.agent.version]}", f"hook#crash.command=/bin/sh {CRASH_FILE}"
         self.shell("n1", spelled(self.agent.version, "cluster_set", *hook))
 
     def add_databases(self) -> None:
         """MongoDB and PostgreSQL by their tutorials, with small caches."""
-        small = "mongodb.conf --env cache_mb=256 --env oplog_mb=990"
-        start = [replace(one, text=one.text.replace("mongodb.conf", small)) for one in blocks(self.agent.version)]
-        self.paste(start, "MongoDB")
-        self.paste(page("postgres", self.agent.version), "Deploy")
+        small = "--env cache_mb=256 --env oplog_mb=990"
+        self.paste(add_options(blocks(self.agent.version), "mongodb.conf", f"{small} {ADMIT_OUTSIDER}"), "MongoDB")
+        self.paste(add_options(page("postgres", self.agent.version), "create postgres prod/svc/pg", ADMIT_OUTSIDER), "Deploy")
         self.await_serving()
 
     def unpack(self, name: str) -> None:

@@ -6,6 +6,7 @@ import pytest
 
 from osvc_ha.admin.doctor.planned import template_of
 from osvc_ha.admin.operations.creation import KINDS, assign_ports, list_creations
+from osvc_ha.cluster.closed_listeners import map_admitted
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
@@ -135,3 +136,13 @@ def test_a_mistake_is_refused_before_anything_is_made(create, kind, path, values
     create("redis", "prod/svc/redis")
     with pytest.raises(ConfigError, match=said):
         create(kind, path, **values)
+
+
+def test_a_new_store_is_closed_at_the_port_that_it_gets(create, objects):
+    """The second Redis has the next free port, and admits a network. A wrong network is refused before anything is made."""
+    create("redis", "prod/svc/redis")
+    create("redis", "prod/svc/cache", **{"osvc.nodes_only.allow": "10.8.0.0/16"})
+    cluster = Cluster("lab", "id", "n1", {name: Node(name, True) for name in ("n1", "n2")}, objects)
+    assert map_admitted(cluster) == {6379: [], 6380: ["10.8.0.0/16"]}
+    with pytest.raises(ConfigError, match="osvc.nodes_only.allow: 10.8.0.1/16 .*write 10.8.0.0/16"):
+        create("redis", "prod/svc/third", **{"osvc.nodes_only.allow": "10.8.0.1/16"})

@@ -31,8 +31,8 @@ def restrict(template, agent="3", host=None, **env):
 
 
 def test_the_table_has_each_port_of_a_server_with_the_systems_own_default():
-    """PgBouncer's port is for the clients."""
-    for name in set(SYSTEMS) - {"pgbouncer"}:
+    """A port that the table lacks would stay open."""
+    for name in SYSTEMS:
         system = load_system(name)
         defaults = {keyword.name: keyword.default for keyword in system.keywords}
         table = member_ports.KEYWORDS.get(name, {})
@@ -51,13 +51,15 @@ def test_the_table_has_each_port_of_a_server_with_the_systems_own_default():
         ("postgres-drbd", {"render": "true"}, [5432, 7789]),
         ("folder-drbd", {"minor": "100"}, [7100]),
         ("l4-ingress", {}, [1216]),
-        ("postgres-pooler", {}, []),
+        ("postgres-pooler", {}, [6432]),
+        ("postgres-pooler", {"port": "6433"}, [6433]),
+        ("postgres-pooler", {"osvc.nodes_only.listeners": ""}, []),
         ("redis", {"osvc.nodes_only": "9000 26379"}, [9000, 16379, 26379]),
         ("redis", {"osvc.nodes_only": "none"}, []),
     ],
 )
 def test_a_template_closes_its_members_to_all_but_the_nodes(agent, template, env, ports):
-    """A label adds ports, and only `none` opens any."""
+    """A label adds ports, and only `none` opens any. A pooler from an earlier template stays open."""
     found, mistakes = restrict(template, agent, **env)
     assert (sorted(port for one in found for port in one.ports), mistakes) == (ports, {})
     assert all(one.sources == sorted(ADDRESSES.values()) and not one.only_at for one in found)

@@ -54,7 +54,7 @@ def check_strangers(facts: Facts) -> Finding:
 
 
 def check_node_ports(facts: Facts) -> Finding:
-    """Check that only the nodes reach the stores' members, and the ports that containers publish for the ingress."""
+    """Check that only the nodes reach the stores' members and closed listeners, and the ports that containers publish for the ingress."""
     if facts.agent is None:
         return unknown(facts.silence)
     found = facts.node_ports
