@@ -43,7 +43,7 @@ def read_restrictions(cluster: Cluster, host: Host) -> tuple[list[Restriction], 
 def restrict_service(service: Object, cluster: Cluster, host: Host) -> list[Restriction]:
     """Return the restrictions of a service's label and of its members. ConfigError for a wrong label."""
     found = [read_restriction(service, cluster, list_listeners(cluster))]
-    for system in member_ports.list_systems(service) if _is_real(cluster) else ():
+    for system in member_ports.list_systems(service) if is_real_node(cluster) else ():
         found.append(_restrict_system(service, system, _list_resources(service, system, cluster), cluster, host))
     return [restriction for restriction in found if restriction]
 
@@ -59,7 +59,7 @@ def close_before_start(path: str, system: str, keywords: Keywords, cluster: Clus
     service = cluster.objects.get(path) or Object(path, (), {})
     try:
         found = [read_restriction(service, cluster, ())]
-        if _is_real(cluster):
+        if is_real_node(cluster):
             siblings = [one for one in _list_resources(service, system, cluster) if "{" not in "".join(one.values())]
             found.append(_restrict_system(service, system, [keywords, *siblings], cluster, host))
     except ConfigError:
@@ -79,7 +79,7 @@ def open_after_unprovision(path: str, system: str, keywords: Keywords, host: Hos
             firewall.open_ports(record.path, host)
 
 
-def _is_real(cluster: Cluster) -> bool:
+def is_real_node(cluster: Cluster) -> bool:
     """The nodes of the demo and of a made-up cluster are not this machine, so they leave its firewall alone."""
     return cluster.local == local_name() and not all(map(is_loopback, list_node_addresses(cluster)))
 

@@ -43,6 +43,11 @@ def _run_anywhere(words: list[str], variable: str) -> None:
         if not hosts:
             _run_here(command)
             return None
+        if command[0] in remote_words.OF_SERVERS:
+            from osvc_ha.machine.output import filter_streams
+
+            filter_streams()
+            tree.run(command, hosts=hosts)
         from osvc_ha.cli import remote
 
         return remote.run_on_node(hosts, command)

@@ -47,7 +47,7 @@ def command(to: str | None, ping: str | None, off: bool, test: bool, yes: bool, 
     host = Host()
     if to == ping == "-":
         raise ConfigError("--to - and --ping -: there is only one standard input; name a file for one of them")
-    urls = to is not None and _read_urls(to, host)
+    urls = to is not None and read_urls("--to", to, host)
     ping_url = ping is not None and _read_ping(ping, host)
     cluster = Source(None, "", host).read()
     before = Settings() if off else parse_settings(Sec(SETTINGS, host).read_plain(KEY))
@@ -87,11 +87,12 @@ def _read_lines(option: str, file: str, host: Host) -> dict[int, str]:
     return lines
 
 
-def _read_urls(file: str, host: Host) -> tuple[str, ...]:
-    lines = _read_lines("--to", file, host)
+def read_urls(option: str, file: str, host: Host) -> tuple[str, ...]:
+    """Return the Apprise URLs in a file. ConfigError for a wrong one."""
+    lines = _read_lines(option, file, host)
     for number, error in of_each(lambda number: check_url(lines[number], host), lines).items():
         if error:
-            raise ConfigError(f"--to {file}: line {number} ({name_url(lines[number])}): {error}")
+            raise ConfigError(f"{option} {file}: line {number} ({name_url(lines[number])}): {error}")
     return tuple(dict.fromkeys(lines.values()))
 
 

@@ -48,12 +48,14 @@ def run_on_node(hosts: Sequence[str], words: Sequence[str]) -> int:
     if node.node != hosts[0]:
         _say(f"{node.node} goes on in place of {hosts[0]}")
     project = remote_update.pack_project(words, node, _say) if words[0] == "update" else None
+    if remote_words.is_import(words):
+        project = remote_update.pack_new_project(words, node, _say)
     if not (entries or variables or project):
         return _run_once(node, words, words[0])
     folder = _send_parcel({**entries, **project.entries} if project else entries, project.slip if project else Slip(variables), node)
     for name, given in files.items():
         words = given.replace_value(words, str(folder / name))
-    if project:
+    if project and words[0] == "update":
         words = remote_update.name_directory(words, folder / project.folder)
     try:
         return _run_once(node, [sent.COMMAND, sent.RUN, str(folder), *words], words[0])

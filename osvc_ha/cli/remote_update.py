@@ -1,4 +1,4 @@
-"""What `update` with --host brings along: the project in this directory, and its images."""
+"""What `update` and `import compose` with --host bring along: the project in this directory, and its images."""
 
 from __future__ import annotations
 
@@ -6,12 +6,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from osvc_ha.cli import remote_words
+from osvc_ha.cli import remote_words, sent
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.machine.parcels import Slip
 from osvc_ha.machine.peers import Peer
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.project import sending, sent_images
+from osvc_ha.project import landing, sending, sent_images
+lazy from osvc_ha.cli import importing
 
 FROM = "--from"
 VALUED = (FROM, "--image", "--within", "--format")
@@ -41,21 +42,35 @@ def pack_project(words: Sequence[str], node: Peer, say: Callable[[str], None]) -
     if not files or not (imported or named):
         say(f"nothing is sent, because {'this directory has no Compose file' if imported else f'{names[0]} is of no Compose project'}")
         return None
-    shipment = sending.gather_shipment(files, imported, node.host)
+    return _pack_shipment(sending.gather_shipment(files, imported, node.host), words, node, say)
+
+
+def pack_new_project(words: Sequence[str], node: Peer, say: Callable[[str], None]) -> Luggage:
+    """Return this directory for its import, as ``pack_project`` does. UnsafePlan if a node has the project."""
+    given = importing.compose.make_context("compose", list(words[2:])).params
+    files = [Path(file) for file in given["files"]] or sending.find_compose_files(Path.cwd(), None)
+    if not files or any(file.is_absolute() or ".." in file.parts for file in files) or files[0].resolve().parent != Path.cwd():
+        raise ConfigError("import compose: sends this directory; run it beside the Compose file, and name other files from here")
+    shipment = sending.add_data(sending.gather_shipment(files, None, node.host, given["profile"]))
+    node.ask(landing.refuse_known_project, shipment.name)
+    return _pack_shipment(shipment, words, node, say, shipment.name)
+
+
+def _pack_shipment(shipment: sending.Shipment, words: Sequence[str], node: Peer, say: Callable[[str], None], name: str = "") -> Luggage:
+    """name: of the directory on the node, if not the one that it has here."""
     lacking = sent_images.find_lacking(shipment.images, node, say)
     count = sum(not path.is_dir(follow_symlinks=False) for path in shipment.entries.values())
     variables = f", and the variables {', '.join(shipment.variables)}" if shipment.variables else ""
     for line in (f"sending {count} {'file' if count == 1 else 'files'} of {shipment.directory} to {node.node}{variables}", *shipment.notes):
         say(line)
-    own = remote_words.list_own_words(words)
     images = {}
-    if "--yes" in own and "--dry-run" not in own:
+    if remote_words.is_confirmed(words):
         images = sent_images.send_images(lacking, node, say)
     elif lacking:
         say(f"! --yes also sends the new {'image' if len(lacking) == 1 else 'images'} {', '.join(lacking)}, which this preview lacks")
     # Compose takes the directory's name for the project's.
-    folder = Path("project", shipment.directory.name)
-    return Luggage(str(folder), {str(folder / name): path for name, path in shipment.entries.items()}, Slip(shipment.variables, images))
+    folder = Path(sent.PROJECT, name or shipment.directory.name)
+    return Luggage(str(folder), {str(folder / entry): path for entry, path in shipment.entries.items()}, Slip(shipment.variables, images))
 
 
 def name_directory(words: Sequence[str], directory: Path) -> list[str]:

@@ -16,14 +16,16 @@ HOST = "--host"
 HELP = {"-h", "--help"}
 # These need no cluster.
 LOCAL = ("completion", "man", "demo", "conformance")
+# These run here, and reach the hosts themselves.
+OF_SERVERS = ("init", "add-node", "remove-node", "replace-node")
 # Programs call these for their own node. The option sends them to another one, and the variable never does.
-OF_PROGRAMS = ("answer", "sent", "thaw", "hold", "receive", "prepare", "catch-up", "close-ports", "resource", "watch", "node")
+OF_PROGRAMS = ("answer", "sent", "thaw", "hold", "receive", "prepare", "catch-up", "close-ports", "start-mesh", "resource", "watch", "node")
 OF_DRBD = ("drbd fence-peer", "drbd witness", "drbd check")
 # These change the very node that they run on, so no chance may choose it.
 OF_ONE_NODE = (*OF_PROGRAMS, "install", "apply", "drbd", "patroni backup")
 OPTIONS_OF_ONE_NODE = ("--here", "--cold")
 # These take over what a directory of one node has.
-IMPORTS = ("import", "patroni import")
+IMPORTS = ("import data", "import folder", "patroni import")
 # The words after their own options are those of a container's command.
 WITH_COMMAND = ("exec", "run")
 VARIABLE = ("--env", "-e")
@@ -107,6 +109,17 @@ def list_own_words(words: Sequence[str]) -> list[str]:
     return own
 
 
+def is_import(words: Sequence[str]) -> bool:
+    """Is it the import of the project in this directory?"""
+    return list(words[:2]) == ["import", "compose"]
+
+
+def is_confirmed(words: Sequence[str]) -> bool:
+    """Does the command make its change?"""
+    own = list_own_words(words)
+    return "--yes" in own and "--dry-run" not in own
+
+
 def list_given(words: Sequence[str], *options: str) -> Iterator[Given]:
     """Yield each of these options that has a value."""
     own = list_own_words(words)
@@ -143,7 +156,7 @@ def list_arguments(words: Sequence[str], valued: Sequence[str]) -> list[str]:
 
 def refuse_unfit(words: Sequence[str], hosts: Sequence[str]) -> None:
     """Raise ConfigError for a command that would mean something else on a node than it does here."""
-    if _is_among(words, IMPORTS):
+    if _is_among(words, IMPORTS) or (is_import(words) and "--deploy" in words):
         raise ConfigError(f"{' '.join(words[:2])}: takes over what one node has; log in there, and {WITHOUT_HOST}")
     options = [option for option in OPTIONS_OF_ONE_NODE if option in list_own_words(words)]
     if len(hosts) > 1 and (options or _is_among(words, OF_ONE_NODE)):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import subprocess
 import sys
@@ -9,14 +10,17 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from osvc_ha import PROGRAM
+from osvc_ha.cli import remote_words
 from osvc_ha.host import Host
 from osvc_ha.machine import parcels, peers
 from osvc_ha.planner.errors import ConfigError, NotConverged
-lazy from osvc_ha.project import sent_images
+lazy from osvc_ha.project import landing, sent_images
 
 COMMAND = "sent"
 UNPACK = "unpack"
 RUN = "run"
+# The folder of a parcel in which a project's directory is.
+PROJECT = "project"
 # A shell's exit code for a program that a signal has ended, without that signal's number.
 SIGNALLED = 128
 
@@ -31,11 +35,21 @@ def serve_sender(words: Sequence[str]) -> int:
         raise ConfigError(f"{' '.join(words[:2])}: is only for --host of another machine; give both the same release of osvc_ha")
     with parcels.opening_parcel(Path(words[2]), host) as slip:
         earlier = sent_images.name_images(slip.images, host) if slip.images else {}
-        code = _run_to_end([PROGRAM, *words[3:]], {**host.environ, **slip.variables})
+        command = list(words[3:])
+        if remote_words.is_import(command):
+            command += _enter_project(Path(words[2], PROJECT), remote_words.is_confirmed(command), host)
+        code = _run_to_end([PROGRAM, *command], {**host.environ, **slip.variables})
         # Otherwise the next start of a container would take an image that the update has refused.
         if earlier and code > 0 and code != NotConverged.exit_code:
             sent_images.restore_names(earlier, host)
     return code if code >= 0 else SIGNALLED - code
+
+
+def _enter_project(folder: Path, is_confirmed: bool, host: Host) -> list[str]:
+    """Go to the directory of a project that is to be imported, and return further options. A preview leaves nothing on the node."""
+    [sent] = folder.iterdir()
+    os.chdir(landing.land_project(sent, host) if is_confirmed else sent)
+    return [] if is_confirmed else ["--dry-run"]
 
 
 def _run_to_end(argv: Sequence[str], variables: dict[str, str]) -> int:

@@ -48,7 +48,11 @@ TASKS = {
         "restore": "Replace a project, or the data of a store, with a backup.",
         "recover": "Go on with the survivors of a service that has lost its majority for good.",
     },
-    "Set up a node": {
+    "Set up the cluster": {
+        "init": "Make a cluster of bare servers, connected by WireGuard. Repeat it to repair or upgrade that cluster.",
+        "add-node": "Set a new server up, and give it every project and store.",
+        "remove-node": "Take a node out of the cluster, dead or alive.",
+        "replace-node": "Let a new server take the place of a node.",
         "install": "Install hooks, templates and drivers for OpenSVC on this node, or remove them.",
         "doctor": "Find problems on this node and in the cluster that would break a failover, with the command that fixes each.",
         "alerts": "Choose where the cluster sends a message when something fails, and send a test.",
@@ -72,7 +76,7 @@ TASKS = {
 SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
 COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
 # Only programs call these.
-HANDLERS = ("thaw", "hold", "receive", "prepare", "catch-up", "close-ports")
+HANDLERS = ("thaw", "hold", "receive", "prepare", "catch-up", "close-ports", "start-mesh")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "rotate-password")},
@@ -81,6 +85,8 @@ PLACES = {
     **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
     **{name: ("cli.plan", name) for name in ("plan", "apply")},
     **{name: ("cli.shell", name) for name in ("man", "completion")},
+    **{verb: ("cli.init", verb.replace("-", "_")) for verb in ("init", "add-node", "remove-node", "replace-node")},
+    "start-mesh": ("cli.start_mesh", "command"),
     "import": ("cli.importing", "command"),
     "exec": ("cli.executing", "command"),
     "rollback": ("cli.update", "rollback"),
@@ -154,13 +160,13 @@ def group() -> None:
     """Keep Redis, HAProxy and other stateful services in line with OpenSVC's placement."""
 
 
-def run(words: Sequence[str], instead: Callable[[], int | None] | None = None) -> None:
+def run(words: Sequence[str], instead: Callable[[], int | None] | None = None, hosts: Sequence[str] = ()) -> None:
     """Run a command, and exit. An error is one line (or one JSON object) and an exit code, never a traceback.
 
-    instead: runs a command line that is not parsed here, and returns its exit code.
+    instead: runs a command line that is not parsed here, and returns its exit code. hosts: for a command that reaches them itself.
     """
     try:
-        code = instead() if instead else group(words, prog_name="osvc-ha", standalone_mode=False)
+        code = instead() if instead else group(words, prog_name="osvc-ha", standalone_mode=False, obj=hosts)
         # A handler that the kernel starts has no standard streams.
         if sys.stdout is not None:
             sys.stdout.flush()

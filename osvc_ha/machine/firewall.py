@@ -1,6 +1,7 @@
 """Closes TCP ports of this node to all but some sources, and remembers what it has closed. chains.py says where the rules are.
 
 Listening only on the node's address would not do, because that address may be public.
+On a node with a mesh, routing closes the same ports once more (mesh_routing.py).
 """
 
 from __future__ import annotations
@@ -18,12 +19,16 @@ from osvc_ha.machine import chains
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.records import DamagedRecord, Format
+lazy from osvc_ha.cluster.mesh import NodeMesh
+lazy from osvc_ha.cluster.mesh_rules import Closed
+lazy from osvc_ha.machine import mesh_routing
 
 # A boot ends the rules, and these records with them.
 RECORDS = Path("/run/osvc_ha/firewall")
 # The copies from which a boot makes the rules again.
 COPIES = Path("/var/lib/osvc_ha/firewall")
 LOCK = Path("/run/osvc_ha/firewall.lock")
+MESH = Path("/etc/osvc_ha/mesh.json")
 SECONDS = 20.0
 RESOLVE_SECONDS = 2.0
 
@@ -67,6 +72,24 @@ def restore_rules(host: Host) -> None:
         records = {record.path: record for folder in (COPIES, RECORDS) for record in _read_records(folder, host)}
         if records:
             _enforce_records(list(records.values()), host)
+        else:
+            _follow_mesh(host)
+
+
+def read_mesh(host: Host) -> NodeMesh | None:
+    """Return this node's mesh; None without one."""
+    text = host.read(MESH)
+    return None if text is None else mesh_routing.FORMAT.load(text, MESH)
+
+
+def store_mesh(node: NodeMesh | None, host: Host) -> None:
+    """Replace this node's mesh, which the next change of the rules follows. None ends the mesh's rules at once."""
+    with host.lock(LOCK, SECONDS):
+        if node:
+            host.replace(MESH, mesh_routing.FORMAT.dump(node), 0o644)
+        else:
+            host.remove(MESH)
+            mesh_routing.enforce_routing(None, (), host)
 
 
 def admit_bridge(path: str, bridge: str, stores: Sequence[Restriction], host: Host) -> None:
@@ -96,6 +119,7 @@ def open_ports(path: str, host: Host) -> None:
             chains.write_chains({path: {}}, host)
             host.remove(COPIES / _file_of(path).name)
             host.remove(_file_of(path))
+            _follow_mesh(host)
 
 
 def has_record(path: str, host: Host) -> bool:
@@ -146,6 +170,15 @@ def _enforce_records(records: Sequence[Record], host: Host) -> None:
         # A full disk must not prevent a start, and the next check writes the copy.
         with suppress(ApplyError):
             _save_record(record, COPIES / file.name, host)
+    _follow_mesh(host)
+
+
+def _follow_mesh(host: Host) -> None:
+    node = read_mesh(host)
+    if node:
+        records = list_records(host)
+        closed = [Closed(one.ports, [net for nets in one.networks.values() for net in nets], bool(one.only_at)) for one in records]
+        mesh_routing.enforce_routing(node, closed, host)
 
 
 def _save_record(record: Record, file: Path, host: Host) -> None:

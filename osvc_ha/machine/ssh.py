@@ -36,6 +36,12 @@ def spell_command(node: str, argv: Sequence[str], *options: str) -> list[str]:
     return [*ssh_to(node, *options), shlex.join(argv)]
 
 
+def spell_hop(node: str, argv: Sequence[str]) -> list[str]:
+    """Return the command line by which one node runs a program on another one, for a caller that is neither."""
+    keys = (word for name in KEYS for word in ("-i", f"/root/.ssh/{name}"))
+    return ["ssh", *OPTIONS, *keys, node, shlex.join(argv)]
+
+
 def spell_login(destination: str, argv: Sequence[str], *options: str) -> list[str]:
     """Return the command line that runs a program on a node from a person's own machine, with the keys of that person's config."""
     fixed = (word for option in LOGIN_OPTIONS for word in ("-o", option))

@@ -24,6 +24,7 @@ REFERENCE = re.compile(r"\$\$|\$\{?([A-Za-z_]\w*)")
 SUBSTITUTION = re.compile(r"\$\$|\$(\w+)|\$\{(\w+)(?:(:?[-+?])([^{}]*))?\}")
 BARE_NAME = re.compile(r"(?m)^[ \t]*(?:export +)?(\w+)[ \t\r]*$")
 NEVER = ".git"
+NOT_SENT = "! not sent, as data or outside of the project's directory"
 
 
 class Imported(NamedTuple):
@@ -36,8 +37,12 @@ class Imported(NamedTuple):
 
 
 class Shipment(NamedTuple):
-    """Holds what a node needs. entries: by their paths below the directory, each folder before what it holds. notes: for the person."""
+    """Holds what a node needs. entries: by their paths below the directory, each folder before what it holds. notes: for the person.
 
+    name: the project's in Compose.
+    """
+
+    name: str
     directory: Path
     entries: dict[str, Path]
     variables: dict[str, str]
@@ -66,10 +71,10 @@ def find_compose_files(directory: Path, imported: Imported | None) -> list[Path]
     return usual
 
 
-def gather_shipment(files: Sequence[Path], imported: Imported | None, host: Host) -> Shipment:
+def gather_shipment(files: Sequence[Path], imported: Imported | None, host: Host, profiles: Sequence[str] = ()) -> Shipment:
     """Return what an update needs of this machine. ConfigError if Compose refuses the files, or they are another project's."""
     directory = files[0].absolute().parent.resolve()
-    printed = reading.run_compose(files, imported.profiles if imported else (), ("config", "--format=json"), reading.SECONDS, host)
+    printed = reading.run_compose(files, imported.profiles if imported else profiles, ("config", "--format=json"), reading.SECONDS, host)
     document = json.loads(printed.replace("$$", "$"))
     if imported and not document["services"].keys() & set(imported.containers):
         raise ConfigError(f"{files[0]}: has none of the project's {', '.join(imported.containers)}; run this in the project's directory")
@@ -80,7 +85,14 @@ def gather_shipment(files: Sequence[Path], imported: Imported | None, host: Host
     entries, notes = _select_entries(directory, named, document)
     variables, warnings = select_variables(written.names, host.environ)
     images = _list_images(document, imported.name if imported else document["name"])
-    return Shipment(directory, entries, variables, images, notes + warnings)
+    return Shipment(document["name"], directory, entries, variables, images, notes + warnings)
+
+
+def add_data(shipment: Shipment) -> Shipment:
+    """Return a shipment with all of its directory. A first import has no other copy of the folders that containers write to."""
+    entries = {str(name): path for name, path in sorted(_list_tree(shipment.directory, set()))}
+    notes = [note for note in shipment.notes if not note.startswith(NOT_SENT)]
+    return shipment._replace(entries=entries, notes=[*notes, "! named volumes and paths outside of that directory are the node's"])
 
 
 def _list_images(document: Mapping[str, Any], name_on_node: str) -> list[Used]:
@@ -204,7 +216,7 @@ def _select_entries(directory: Path, named: set[Path], document: Mapping[str, An
         inside = path.relative_to(directory)
         entries.update({str(parent): (directory / parent).resolve() for parent in reversed(inside.parents)})
         entries.update((str(inside / name), found) for name, found in _list_tree(real, data))
-    notes = [f"! not sent, as data or outside of the project's directory: {', '.join(left)}"] if left else []
+    notes = [f"{NOT_SENT}: {', '.join(left)}"] if left else []
     return dict(sorted(entries.items(), key=lambda entry: Path(entry[0]).parts)), notes
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 
-from osvc_ha.agents.closing import _is_real, read_restrictions
+from osvc_ha.agents.closing import is_real_node, read_restrictions
 from osvc_ha.cluster.closed_listeners import OF_LISTENER, restrict_listeners
 from osvc_ha.cluster.labels import discover_here
 from osvc_ha.cluster.node_ports import NODES_ONLY, OF_SYSTEM, Restriction, is_left_open, read_words
@@ -37,7 +37,7 @@ def read_node_restrictions(cluster: Cluster, host: Host) -> tuple[list[Restricti
 
 def restrict_listeners_here(cluster: Cluster) -> tuple[list[Restriction], dict[str, str]]:
     """Return the restrictions of the listeners on this machine, and the mistakes by service."""
-    if _is_real(cluster) and cluster.local in fronts_of(cluster):
+    if is_real_node(cluster) and cluster.local in fronts_of(cluster):
         return restrict_listeners(cluster)
     return [], {}
 

@@ -21,6 +21,7 @@ from multiprocessing.connection import Listener
 from pathlib import Path
 
 from tests.support.clusters import opensvc2, opensvc3
+from tests.support.clusters.bare_lab import BareLab
 from tests.support.clusters.boot_lab import BootLab
 from tests.support.nodes import boot_image
 
@@ -43,6 +44,8 @@ def write_on(lab: BootLab, directory: Path) -> None:
     """Write the program `on`. The way into a node changes with each boot."""
     machines = lab.machines
     cases = [f'outside) exec {shlex.join(machines.outside([]))} bash -c "$2";;']
+    if isinstance(lab, BareLab):
+        cases.append(f'laptop) exec {shlex.join(lab.laptop)} bash -c "$2";;')
     for name in machines.names:
         if machines.running(name):
             cases.append(f'{name}) exec {shlex.join(machines.inside(name))} bash -c "$2";;')
@@ -100,6 +103,7 @@ def main() -> None:
     parser.add_argument("--debian", choices=boot_image.SUITES, default="13")
     parser.add_argument("--round-trip", type=float, default=0, metavar="MS")
     parser.add_argument("--release", help="a commit to install in place of this tree")
+    parser.add_argument("--bare", metavar="SYSTEM,...", help=f"servers for `osvc-ha init`, of {', '.join(boot_image.BARE)}")
     options = parser.parse_args()
     variable, make_agent = AGENTS[options.agent]
     directory = options.directory.resolve()
@@ -116,7 +120,9 @@ def main() -> None:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             sys.exit(f"{directory} has a lab already; end it with `{directory}/lab quit`")
-        hold_lab(BootLab(make_agent(os.environ[variable]), options.debian, options.round_trip / 1000, options.release), directory)
+        agent = make_agent(os.environ[variable])
+        lab = BareLab(agent, options.bare) if options.bare else BootLab(agent, options.debian, options.round_trip / 1000, options.release)
+        hold_lab(lab, directory)
 
 
 def hold_lab(lab: BootLab, directory: Path) -> None:

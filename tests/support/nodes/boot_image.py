@@ -19,6 +19,8 @@ from tests.support.inputs import released
 
 TREE = Path(__file__).resolve().parents[3]
 SUITES = {"12": "bookworm", "13": "trixie"}
+# For `osvc-ha init`: the words after mmdebstrap's options.
+BARE = {"12": ["bookworm"], "13": ["trixie"], "24.04": ["--components=main,universe", "noble"]}
 # What a rented server has.
 SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server curl"
 # The page names setuptools in its text, and the releases need python3-venv.
@@ -98,6 +100,25 @@ def image(debian: str) -> Path:
         variables = {name: value for name, value in os.environ.items() if name not in ("PIP_FIND_LINKS", "PYTHONDONTWRITEBYTECODE")}
         variables.update(PATH="/usr/sbin:/usr/bin", HELD=" ".join(HELD.values()))
         subprocess.run(["unshare", "--mount", "sh", "-ec", PIP, "sh", part], check=True, env=variables)
+        part.rename(done)
+    return done
+
+
+def make_bare(system: str) -> Path:
+    """Return the image of a server as its provider hands it over. system: a key of BARE."""
+    done = TREE / "build" / "images" / f"bare-{system}"
+    if not done.exists():
+        part = done.with_name(f"{done.name}.part")
+        shutil.rmtree(part, ignore_errors=True)
+        part.mkdir(parents=True)
+        packages = SYSTEM.replace("curl", "sudo")
+        subprocess.run(
+            ["unshare", "--mount", "mmdebstrap", "--quiet", "--variant=minbase", f"--include={packages}", *BARE[system], part], check=True
+        )
+        for key in part.glob("etc/ssh/ssh_host_*"):
+            key.unlink()
+        (part / "etc/machine-id").write_text("")
+        (part / "var/lib/dbus/machine-id").unlink(missing_ok=True)
         part.rename(done)
     return done
 

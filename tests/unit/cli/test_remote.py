@@ -63,7 +63,8 @@ def test_the_variable_moves_no_call_of_a_program(osvc_ha, monkeypatch, sent):
         ("--host a,b install", "install: is about one node, and 2 are named"),
         ("--host a,b drbd invalidate r0", "drbd: is about one node"),
         ("--host a,b leave shop --here", "leave --here: is about one node"),
-        ("--host a import compose", "import compose: takes over what one node has"),
+        ("--host a import data", "import data: takes over what one node has"),
+        ("--host a import compose --deploy", "import compose: takes over what one node has"),
         ("--host a snapshot --out bug.json", "redirect the output"),
         ("--host a audit --html=a.html", "--html a.html: would be a file on the node"),
         ("--host a backup db --to here", "--to here: is a path on the node"),
@@ -95,7 +96,8 @@ def test_each_option_with_a_path_is_sent_or_refused():
             remote_words.refuse_unfit(words, ["a"])
         except remote_words.ConfigError:
             return True
-        return bool(remote_words.list_sent_files(words)) or words[0] in remote_words.LOCAL or words[:2] == ["update", "--from"]
+        is_in_sent_directory = words[:2] == ["update", "--from"] or remote_words.is_import(words)
+        return bool(remote_words.list_sent_files(words)) or words[0] in remote_words.LOCAL or is_in_sent_directory
 
     assert [words for words in list_path_options(tree.group, []) if not is_known(words)] == []
 

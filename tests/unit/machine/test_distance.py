@@ -23,6 +23,7 @@ FAR = "192.0.2.1"
 OPENS = {"create_connection", "connect", "connect_ex", "reach", "request", "HTTPConnection", "HTTPSConnection", "MongoClient"}
 # Files that open connections and need no distance, with the reason.
 NEAR = {
+    "admin/setup/": "each wait has several seconds, and comes before any node has been measured",
     "agents/": "this node's agent",
     "admin/drill/": "clients, with the time-outs of an application",
     "agents/jobs/calls.py": "this node's node process",

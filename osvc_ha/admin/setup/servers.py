@@ -1,0 +1,85 @@
+"""What is asked of a server: its survey, its software, and once it has osvc_ha, any function of ours."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from importlib.resources import files
+from typing import Concatenate, cast, get_type_hints
+
+from osvc_ha.admin.setup.sessions import Session
+from osvc_ha.admin.setup.software import Needs
+from osvc_ha.admin.setup.survey import Survey, parse_survey
+from osvc_ha.admin.setup.wheel import build_wheel
+from osvc_ha.host import Completed, Host
+from osvc_ha.machine import peers
+from osvc_ha.planner.errors import ApplyError
+
+PROGRAM = "/opt/osvc-ha/bin/osvc-ha"
+CACHE = "/var/cache/osvc_ha"
+LOG = "/var/log/osvc-ha-init.log"
+SURVEY_SECONDS = 60.0
+# For a slow line, on top of the wait for apt.
+DOWNLOAD_SECONDS = 3600.0
+# A step of a command that was killed may still run. Servers that a step starts must not inherit the lock.
+IN_TURN = ("flock", "--close", "/run/osvc-ha-init.lock")
+
+
+def survey_server(session: Session) -> Survey:
+    """Return what a server is."""
+    return parse_survey(session.destination, session.run(["sh", "-s"], SURVEY_SECONDS, _read_script("survey.sh", {})).out)
+
+
+@dataclass(frozen=True)
+class Server:
+    """A server by its node's name. seconds: the time limit for each step."""
+
+    name: str
+    session: Session
+    seconds: float
+
+    def provide(self, needs: Needs, agent_version: str) -> None:
+        """Install what it lacks. agent_version: of the package that the other nodes have, or ""."""
+        variables = {
+            "SECONDS_FOR_APT": str(int(self.seconds)),
+            "PACKAGES": " ".join(needs.packages),
+            "UNITS": " ".join(needs.units),
+            "VENDOR": needs.vendor,
+            "AGENT_VERSION": agent_version,
+            "COMPOSE": "yes" if needs.fetches_compose else "",
+            "WHEEL": self._send_wheel() if needs.lacks_osvc_ha else "",
+        }
+        done = self.session.run([*IN_TURN, "sh", "-s"], self.seconds + DOWNLOAD_SECONDS, _read_script("provide.sh", variables))
+        if done.code:
+            raise ApplyError(f"{self.name}: the installation has failed: {done.words}; see {LOG} there, and repeat this command")
+
+    def ask[**Arguments, ResultT](
+        self, function: Callable[Concatenate[Host, Arguments], ResultT], /, *arguments: Arguments.args, **named: Arguments.kwargs
+    ) -> ResultT:
+        """Call a function there, as ``Peer.ask`` does."""
+        request = peers.write_request(function, arguments, named)
+        # Each of a step's own waits has the time limit, and its error says more than our silence would.
+        done = self.session.run([*IN_TURN, PROGRAM, peers.COMMAND], 3 * self.seconds, request.encode())
+        line, is_whole, _ = done.out.partition(f"\n{peers.MARK}")[2].partition("\n")
+        with peers.naming_node(self.name):
+            if not is_whole:
+                raise ApplyError(f"osvc-ha has ended without an answer: {done.err.strip().rpartition('\n')[2]}; repeat this command")
+            return cast(ResultT, peers.convert_value(peers.read_answer(line).value, get_type_hints(function)["return"]))
+
+    def run(self, *words: str, given: str = "") -> Completed:
+        """Run a command of osvc-ha there."""
+        return self.session.run([*IN_TURN, PROGRAM, *words], 3 * self.seconds, given.encode())
+
+    def _send_wheel(self) -> str:
+        name, content = build_wheel()
+        for argv, given in ((["mkdir", "-p", CACHE], b""), (["dd", f"of={CACHE}/{name}", "status=none"], content)):
+            done = self.session.run([*IN_TURN, *argv], self.seconds + DOWNLOAD_SECONDS, given)
+            if done.code:
+                raise ApplyError(f"{self.name}: {done.words}; make room there, and repeat this command")
+        return f"{CACHE}/{name}"
+
+
+def _read_script(name: str, variables: Mapping[str, str]) -> bytes:
+    values = "".join(f"{variable}={shlex.quote(value)}\n" for variable, value in variables.items())
+    return values.encode() + files(__package__).joinpath(name).read_bytes()

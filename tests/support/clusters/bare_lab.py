@@ -1,0 +1,96 @@
+"""Servers as a provider hands them over: a bare distribution and sshd. Beside them is a laptop with osvc_ha, which runs `init`."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+
+from osvc_ha.host import Completed, Host
+from tests.support.clusters.agent_lab import Agent, Blueprint
+from tests.support.clusters.boot_lab import PATIENCE, UNIT_3, BootLab
+from tests.support.nodes import boot_image
+from tests.support.nodes.booting import BootingMachines
+from tests.support.nodes.namespaces import OUTSIDER, PATH, Contents, address_of
+from tests.support.nodes.package_hosts import AUTHORITIES, HOSTS, PackageHosts
+
+NODES = ("n1", "n2", "n3")
+SPARES = ("n4", "n5")
+INIT_SECONDS = 1800
+
+
+class BareMachines(BootingMachines):
+    """Machines with a default route, each of its own distribution."""
+
+    def __init__(self, images: Mapping[str, Path]) -> None:
+        super().__init__(len(images), images["n1"])
+        self._images = images
+
+    def boot(self, name: str, contents: Contents, plugged: bool = True) -> None:
+        self._image = self._images[name]
+        super().boot(name, contents, plugged)
+
+    def _connect(self, name: str) -> None:
+        super()._connect(name)
+        self._ip(f"route add default via {OUTSIDER}", name)
+
+
+class BareLab(BootLab):
+    """n1, n2 and n3 run. n4 and n5 have no power yet. systems: those of boot_image.BARE, for the nodes in turn."""
+
+    def __init__(self, agent: Agent, systems: str = "13") -> None:
+        self._begin(agent, NODES)
+        self._release = None
+        self.power_cuts = []
+        named = systems.split(",")
+        self.machines = BareMachines(
+            {name: boot_image.make_bare(named[place % len(named)]) for place, name in enumerate((*NODES, *SPARES))}
+        )
+        self.home = Path(tempfile.mkdtemp(prefix="osvc_ha-laptop-"))
+        om = agent.contents("n1", Blueprint(nodes=())).links["/usr/bin/om"]
+        self._hosts = PackageHosts(self.machines, om, UNIT_3, self.home / "vendor")
+        (self.home / ".ssh").mkdir()
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.home / ".ssh/id_ed25519"], check=True)
+        self.laptop = self.machines.outside(
+            ["env", "-i", f"HOME={self.home}", f"PATH={Path(sys.executable).parent}:{PATH}", "LANG=C.UTF-8"]
+        )
+
+    def start(self) -> None:
+        for name in NODES:
+            self.unpack(name)
+
+    def close(self) -> None:
+        super().close()
+        self._hosts.close()
+        shutil.rmtree(self.home)
+
+    def boot(self, name: str, plugged: bool = True, host_name: str = "") -> None:
+        """Debian's installer has put the server's own name on loopback, and no other node's name anywhere."""
+        files = {
+            "/etc/hostname": f"{host_name or name}\n",
+            "/etc/hosts": f"127.0.0.1 localhost\n127.0.1.1 {host_name or name}\n{HOSTS}",
+            "/root/.ssh/authorized_keys": (self.home / ".ssh/id_ed25519.pub").read_text(),
+            str(AUTHORITIES): self._hosts.authorities,
+            "/usr/local/share/ca-certificates/lab.crt": self._hosts.authorities,
+        }
+        self.machines.boot(name, Contents(files=files), plugged)
+
+    def unpack(self, name: str, host_name: str = "") -> None:
+        """Rent a new server, and log in to it once."""
+        self.boot(name, host_name=host_name)
+        self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
+        known = self.home / ".ssh/known_hosts"
+        others = [line for line in (known.read_text() if known.exists() else "").splitlines(True) if line.split()[0] != address_of(name)]
+        known.write_text("".join(others) + f"{address_of(name)} {self.shell(name, 'cat /etc/ssh/ssh_host_ed25519_key.pub')}")
+
+    def type_on_laptop(self, line: str, seconds: float = INIT_SECONDS) -> Completed:
+        """Run a shell line there."""
+        return Host().run([*self.laptop, "sh", "-c", line], seconds)
+
+
+def name_logins(*nodes: str) -> str:
+    """Return the servers as a person names them."""
+    return " ".join(f"root@{address_of(node)}" for node in nodes)
