@@ -48,7 +48,11 @@ def visit_servers(sessions: Sequence[Session], wish: Wish, seconds: float) -> Vi
             silent[hop.destination] = str(error)
             return None
 
-    surveys.update({hop: survey for hop, survey in of_each(survey_node, (HopSession(name, through) for name in unnamed)).items() if survey})
+    named = {(survey.name, survey.machine_id) for survey in surveys.values()}
+    for hop, survey in of_each(survey_node, (HopSession(name, through) for name in unnamed)).items():
+        # A server whose join was cut short is named, and in the cluster's config too.
+        if survey and (survey.name, survey.machine_id) not in named:
+            surveys[hop] = survey
     plan = make_plan(list(surveys.values()), silent, wish)
     return Visit(plan, {survey.name: Server(survey.name, session, seconds) for session, survey in surveys.items()})
 
@@ -166,6 +170,8 @@ class Course:
     def _form_cluster(self) -> None:
         plan = self._plan
         members = self._list_joined()
+        # Only now, when its ports are closed. An agent makes its directories at its first start, and the join needs them.
+        self._on_each(lambda server: server.ask(node_steps.start_services, self._seconds), plan.joining)
         if not plan.first.is_joined:
             self._say(f"{self.first.name}: starting the cluster")
             self.first.ask(node_steps.found_cluster, self._staying, self._seconds)

@@ -104,11 +104,13 @@ def make_plan(servers: Sequence[Survey], silent: Mapping[str, str], wish: Wish) 
 
 def describe_plan(plan: Plan) -> list[str]:
     """Return one line for each change. There is none for what is only checked."""
-    lines = []
+    new = (server for server in plan.staying.values() if not server.is_joined)
+    lines = [f"{server.destination} ({SYSTEMS[server.system].title}) becomes the node {server.name}" for server in new]
+    receivers: dict[str, list[str]] = {}
     for name, server in plan.staying.items():
-        software = describe_needs(server, plan.find_needs(name), plan.wish.version)
-        if software:
-            lines.append(f"{name} ({server.destination}, {SYSTEMS[server.system].title}) gets {', '.join(software)}")
+        if software := describe_needs(server, plan.find_needs(name), plan.wish.version):
+            receivers.setdefault(", ".join(software), []).append(name)
+    lines += [f"to install on {', '.join(names)}: {software}" for software, names in receivers.items()]
     if not plan.first.is_joined:
         lines.append(f"{', '.join(plan.staying)} become a cluster")
     else:

@@ -74,7 +74,8 @@ def test_the_plan_names_each_server_and_changes_none(laptop):
     (laptop.home / ".ssh/config").write_text(config)
     done = laptop.init("Web", *ALL[1:])
     assert done.code == 0, done
-    assert "n1 (Web, Debian 13) gets OpenSVC's agent 3" in done.out and "n1, n2, n3 become a cluster" in done.out
+    assert "Web (Debian 13) becomes the node n1" in done.out and "to install on n1, n2, n3: OpenSVC's agent 3" in done.out
+    assert "n1, n2, n3 become a cluster" in done.out
     assert "UDP port 1239" in done.out and done.out.endswith("add --yes to do this\n")
     assert laptop.machines.run("n1", ["test", "-e", "/var/cache/osvc_ha"]).code == 1
 

@@ -35,6 +35,9 @@ POSTINST = "#!/bin/sh\nsystemctl daemon-reload\nsystemctl enable --now opensvc-s
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):
+    # apt takes the end of a connection without TLS's farewell for a failure.
+    protocol_version = "HTTP/1.1"
+
     def log_message(self, *words: object) -> None:
         pass
 
