@@ -48,8 +48,9 @@ def pack_project(words: Sequence[str], node: Peer, say: Callable[[str], None]) -
 def pack_new_project(words: Sequence[str], node: Peer, say: Callable[[str], None]) -> Luggage:
     """Return this directory for its import, as ``pack_project`` does. UnsafePlan if a node has the project."""
     given = importing.compose.make_context("compose", list(words[2:])).params
-    files = [Path(file) for file in given["files"]] or sending.find_compose_files(Path.cwd(), None)
-    if not files or any(file.is_absolute() or ".." in file.parts for file in files) or files[0].resolve().parent != Path.cwd():
+    named = [Path(file) for file in given["files"]]
+    files = named or sending.find_compose_files(Path.cwd(), None)
+    if not files or files[0].absolute().parent != Path.cwd() or any(file.is_absolute() or ".." in file.parts for file in named):
         raise ConfigError("import compose: sends this directory; run it beside the Compose file, and name other files from here")
     shipment = sending.add_data(sending.gather_shipment(files, None, node.host, given["profile"]))
     node.ask(landing.refuse_known_project, shipment.name)

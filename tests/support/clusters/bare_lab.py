@@ -20,6 +20,7 @@ from tests.support.nodes.package_hosts import AUTHORITIES, HOSTS, PackageHosts
 NODES = ("n1", "n2", "n3")
 SPARES = ("n4", "n5")
 INIT_SECONDS = 1800
+SSH = '#!/bin/sh\nexec /usr/bin/ssh -F none -i ~/.ssh/id_ed25519 -o UserKnownHostsFile="$HOME/.ssh/known_hosts" "$@"\n'
 
 
 class BareMachines(BootingMachines):
@@ -54,9 +55,11 @@ class BareLab(BootLab):
         self._hosts = PackageHosts(self.machines, om, UNIT_3, self.home / "vendor")
         (self.home / ".ssh").mkdir()
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.home / ".ssh/id_ed25519"], check=True)
-        self.laptop = self.machines.outside(
-            ["env", "-i", f"HOME={self.home}", f"PATH={Path(sys.executable).parent}:{PATH}", "LANG=C.UTF-8"]
-        )
+        # OpenSSH asks the account for its home, and not the variable.
+        (self.home / "ssh").write_text(SSH)
+        (self.home / "ssh").chmod(0o755)
+        variables = [f"HOME={self.home}", f"PATH={self.home}:{Path(sys.executable).parent}:{PATH}", "LANG=C.UTF-8"]
+        self.laptop = self.machines.outside(["env", "-i", *variables])
 
     def start(self) -> None:
         for name in NODES:
