@@ -9,7 +9,7 @@ from contextlib import suppress
 from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.om_calls import attempt_om, reason_of, run_om
 from osvc_ha.agents.sources.cluster import Source
-from osvc_ha.cluster.agent_words import UNITS, list_certificate_renewal, list_words
+from osvc_ha.cluster.agent_words import CERTIFICATE, UNITS, list_certificate_renewal, list_words
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.units import control_units
@@ -42,10 +42,16 @@ def found_cluster(nodes: Sequence[str], settings: Sequence[str], host: Host, sec
     """Prepare this node's own cluster for these nodes. Only a node that its certificate names lets others join."""
     start_agent(host, seconds)
     set_cluster_keywords(settings, host)
-    for words in list_certificate_renewal(sorted(nodes)):
-        run_om(words, host, OM_SECONDS)
+    renew_certificate(nodes, host)
     control_units(host, "restart", UNIT)
     start_agent(host, seconds)
+
+
+def renew_certificate(nodes: Sequence[str], host: Host) -> None:
+    """Store a certificate with these names. An agent serves it from its next start on."""
+    with superseding(CERTIFICATE):
+        for words in list_certificate_renewal(sorted(nodes)):
+            run_om(words, host, OM_SECONDS)
 
 
 def set_cluster_keywords(values: Sequence[str], host: Host) -> None:

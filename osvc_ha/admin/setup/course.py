@@ -25,6 +25,8 @@ from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
 LINK_SECONDS = 12.0
 # Shorter than the heartbeats' time-out, so that a cluster that serves is back in the open before it splits.
 CARRYING_SECONDS = 3.0
+# A status takes CPU from the copies that it waits for.
+STATUS_SECONDS = 5.0
 
 
 class Visit(NamedTuple):
@@ -97,7 +99,8 @@ class Course:
         self._form_cluster()
         newcomers = self._settle_nodes(mesh)
         if newcomers and plan.first.is_joined:
-            self._await_serving(f"{', '.join(newcomers)}: getting the projects and their data")
+            self._await_serving(newcomers)
+        self._on_each(lambda server: server.ask(node_steps.end_welcome), newcomers)
         for name in plan.leaving.keys() & self._surveys.keys():
             mesh = self._retire_node(name, mesh)
         self._prove_agent()
@@ -176,6 +179,8 @@ class Course:
             self._say(f"{self.first.name}: starting the cluster")
             self.first.ask(node_steps.found_cluster, self._staying, self._seconds)
             members = [self.first.name]
+        elif plan.joining:
+            self.first.ask(node_steps.renew_certificate, list(self._surveys))
         for name in plan.joining:
             self._say(f"{name}: joining the cluster")
             self._join_node(self._servers[name], members)
@@ -217,17 +222,18 @@ class Course:
             raise ApplyError(f"{self.first.name}: osvc-ha doctor --fix: {document.get('error', {}).get('message') or done.words}")
         self.remarks += [f"! {fix['node']}: {fix['check']}: {fix['error']}" for fix in document["fixes"] if fix["error"]]
 
-    def _await_serving(self, what: str) -> None:
-        self._say(what)
+    def _await_serving(self, newcomers: Sequence[str]) -> None:
+        self._say(f"{', '.join(newcomers)}: getting the projects and their data")
         reasons: list[str] = []
 
         def is_serving() -> bool:
+            self._on_each(lambda server: server.ask(node_steps.thaw_new_instances), newcomers)
             done = self.first.run("status", "--format", "json")
             document = json.loads(done.out or "{}")
             reasons[:] = [f"{one['path'] or one['node']}: {one['why']}" for one in document.get("reasons", ())] or [done.words]
             return not done.code
 
-        if not Host().wait(is_serving, self._seconds, 2.0):
+        if not Host().wait(is_serving, self._seconds, STATUS_SECONDS):
             raise NotConverged(
                 f"after {self._seconds:g} s: {'. '.join(reasons)}. The nodes go on; see `osvc-ha status`, and repeat this command"
             )

@@ -14,7 +14,7 @@ from osvc_ha.admin.operations.folders import SENT, way_of
 from osvc_ha.admin.setup import mesh_steps, trust
 from osvc_ha.agents import membership
 from osvc_ha.agents.config_files import ETC
-from osvc_ha.agents.om_commands import set_node_label
+from osvc_ha.agents.om_commands import act_on_instance, set_node_label
 from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.addresses import LABEL
@@ -48,6 +48,12 @@ def start_services(host: Host, seconds: float) -> None:
     with suppress(HaError):
         control_units(host, "start", "docker")
     membership.start_agent(host, seconds)
+
+
+@answerable
+def renew_certificate(host: Host, nodes: Sequence[str]) -> None:
+    """Put new nodes into the cluster's certificate before they fetch it, which spares them a restart."""
+    membership.renew_certificate(nodes, host)
 
 
 @answerable
@@ -105,8 +111,24 @@ def welcome_node(host: Host, seconds: float) -> bool:
     for path in _list_plain_services(orders.read()):
         _await_cluster(lambda cluster: cluster.local in cluster.object(path).instances, host, seconds)  # noqa: B023
         orders.start(path)
-    host.remove(NEWCOMER)
     return True
+
+
+@answerable
+def thaw_new_instances(host: Host) -> None:
+    """Thaw what this new node needs no provision for. The agent freezes each instance that it gets, and only a provision ends that."""
+    cluster = Source(None, "", host).read()
+    for path, service in cluster.objects_here().items():
+        own = service.instances.get(cluster.local)
+        is_free_elsewhere = any(not service.instances[node].frozen for node in service.placed())
+        if own and own.frozen and own.provisioned and own.state == "idle" and is_free_elsewhere:
+            act_on_instance(path, "thaw_instance", membership.AGENT, host)
+
+
+@answerable
+def end_welcome(host: Host) -> None:
+    """From now on, what is frozen here is a person's."""
+    host.remove(NEWCOMER)
 
 
 @answerable

@@ -129,11 +129,14 @@ def check_certificate(facts: Facts) -> Finding:
         return unknown("system/sec/cert cannot be read")
     members = set(facts.agent.members)
     stored = facts.boot.stored_names
-    missing = sorted(members - (stored & facts.boot.served_names))
+    # A joining node checks only the name of the node that it asks, so a new member needs no restart of the others.
+    unserved = {facts.agent.local} - facts.boot.served_names
+    missing = sorted((members - stored) | unserved)
     if not missing:
         return ok(f"names {', '.join(sorted(members))}")
     changes = []
     if not members <= stored:
         changes = [change_by_om(words, shared=True) for words in list_certificate_renewal(sorted(members | stored))]
-    changes.append(change_by_om(list_words("3", "restart")))
+    if unserved:
+        changes.append(change_by_om(list_words("3", "restart")))
     return advise(f"the agent's certificate lacks {', '.join(missing)}, so no new node can join through {missing[0]}", *changes)
