@@ -13,7 +13,8 @@ from osvc_ha.planner.errors import ApplyError
 OM = "om"
 DAEMON_START_SECONDS = 660.0
 # Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
-REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
+# The id of a rejected order is all zeros only in the release candidates.
+REJECTED = re.compile(r"^\S+ +[0-9a-f-]{36} +error: (.*\S)", re.MULTILINE)
 GOALS = {"provision": "provisioned", "start": "started", "stop": "stopped"}
 
 

@@ -9,6 +9,7 @@ import pytest
 from osvc_ha.admin.operations.switchover import carry_out, switch
 from osvc_ha.agents import orders
 from osvc_ha.agents.jobs.hosting import Ended, Hosting
+from osvc_ha.agents.om_calls import is_taken
 from osvc_ha.cli import retry
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
@@ -93,6 +94,14 @@ def test_a_rejected_switch_names_the_reason():
     """The agent's standard error has only a count."""
     with pytest.raises(ApplyError, match=r"\(>stopped\) already in progress$"):
         switch(target(rejecting(in_progress("stopped"))), "", 60)
+
+
+def test_a_rejected_order_may_have_an_id():
+    """As agent 3.0.3 has printed it."""
+    header = "OBJECT  ORCHESTRATION_ID                      STATUS  \n"
+    row = f"web     54790623-b296-4d74-8905-2ae6bf778d08  error: {in_progress('stopped')}  \n"
+    done = Completed(1, header + row, "Error: actions rejected: 1\n")
+    assert is_taken("stop", done) and not is_taken("start", done)
 
 
 @pytest.mark.parametrize("command", ["create", "retry"])
