@@ -76,7 +76,7 @@ def fail_a_copy(lab, line):
     """rsync fails once the old containers are stopped, and the stores are copied. What Compose writes afterwards must move too."""
     lab.shell("n1", f"mkdir /root/broken; echo '{BROKEN_RSYNC}' >/root/broken/rsync; chmod +x /root/broken/rsync")
     printed = typed(lab, f"(! PATH=/root/broken:$PATH {line} 2>&1)")
-    assert "rsync" in printed and "starting shop-web-1 again" in printed
+    assert "rsync" in printed and "starting the containers of Compose again" in printed
     policies = "docker inspect -f '{{.Name}} {{.HostConfig.RestartPolicy.Name}}' $(docker ps -q) | grep -c always"
     assert lab.shell("n1", policies) == "3\n"
 
