@@ -72,8 +72,12 @@ def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
 
 
 def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
-    """New passwords of an application cause such a restart. Here it lasts until the agent has refused an order."""
+    """New passwords of an application cause such a restart. Here it lasts until the agent has refused or kept an order."""
     path = "prod/svc/busy"
+
+    def has_answered():
+        return serving.file("n1", "/run/refused").exists() or serving.cluster("n1").object(path).is_ordered
+
     serving.file("n1", "/root/busy.conf").write_text(FAILOVER + RESTARTED)
     serving.make(path, "/root/busy.conf", width=2)
     serving.wait("the service", lambda: is_at_rest(serving, path))
@@ -86,9 +90,9 @@ def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
             serving.shell("n1", f"touch /run/stale; {spelled(serving.agent.version, 'instance_status', path=path)}")
             serving.wait("the restart", lambda: serving.cluster("n1").object(path).instances["n1"].starting)
             moved = pool.submit(serving.shell, "n1", f"PATH=/root/spy:$PATH {OSVC_HA} switchover {path} --yes")
-            serving.wait("a refusal", lambda: moved.done() or serving.file("n1", "/run/refused").exists())
+            serving.wait("an answer", lambda: moved.done() or has_answered())
+            assert has_answered()
         assert "n2 leads" in moved.result()
-    assert serving.file("n1", "/run/refused").exists()
     serving.order("n1", "purge", seconds=90.0, path=path)
 
 

@@ -12,6 +12,7 @@ import time
 from osvc_ha.project.translate.project import make_allowed_name
 from tests.support.clusters.boot_lab import FOR_A_PERSON
 from tests.support.clusters.held_lab import OUTSIDE, TREE, LabError
+from tests.support.clusters.opensvc3 import JOIN
 from tests.support.sites import tally_site
 
 ALL_NODES = ("n1", "n2", "n3", "n4")
@@ -122,7 +123,7 @@ class Stage:
         lab.shell(old, f"om cluster config update --set 'cluster.nodes={' '.join(self.living)}'")
         token = lab.shell(old, "om daemon auth --role join --duration 10m").strip()
         self.wait(lambda: None if lab.run(new, "om cluster ls").returncode == 0 else "the new agent does not answer")
-        lab.run(new, f"om cluster join --node {old} --timeout 2m --token {token}", 200)
+        lab.run(new, JOIN.format(peer=f"{old} --timeout 2m", token=token), 200)
         lab.shell(
             new, "python3.15 -m venv /opt/osvc-ha && /opt/osvc-ha/bin/pip install '/root/osvc_ha[mongo,dns,patroni]'", COMMAND_SECONDS
         )

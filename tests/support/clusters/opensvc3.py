@@ -23,6 +23,8 @@ RUN = (
 )
 # Else each daemon makes a CA of its own, and refuses the others' questions. The last is made when the first two are complete.
 JOINED = (*(f"/etc/opensvc/namespaces/system/sec/{name}.conf" for name in ("ca", "cert")), "/var/lib/opensvc/certs/private_key")
+# `--token` names a file since the release. Its candidates take the token there, and know no variable.
+JOIN = "OSVC_JOIN_TOKEN={token} om cluster join --node {peer} || om cluster join --node {peer} --token {token}"
 
 
 def alone(binary: str, root: str) -> Contents:
@@ -46,7 +48,7 @@ WORDS = {
     "daemon_restart": f"sh -c '(om daemon stop || exit; {HOLD}; om daemon start) >/var/log/om-restart.log 2>&1 </dev/null'",
     "token": "om daemon auth --role join --duration 5m",
     # The cluster's certificate names the node that made it, which is any of those that started first.
-    "join": "sh -c 'for peer in n1 n2 n3; do om cluster join --node $peer --token {token} && exit; done; exit 1'",
+    "join": f"sh -c 'for peer in n1 n2 n3; do {JOIN.format(peer='$peer', token='{token}')} && exit; done; exit 1'",
     # `om cluster leave` of v3.0.0-rc21 asks for a login that nobody can give.
     "leave": "true",
     "forget_node": "om cluster config update --set 'cluster.nodes={nodes}'",
