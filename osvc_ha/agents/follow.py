@@ -234,7 +234,7 @@ LONGEST_BACKSTOP = 30.0
 BUSY_SECONDS = 10.0
 # Each evaluation of an instance causes these events on all nodes. Kind -> its part, and the fields of that part which a Cluster has.
 ROUTINE = {
-    b"InstanceStatusUpdated": ("instance_status", ("avail", "overall", "frozen_at", "provisioned")),
+    b"InstanceStatusUpdated": ("instance_status", ("avail", "overall", "frozen_at", "stopped_at", "provisioned")),
     b"ObjectStatusUpdated": ("object_status", ("scope", "topology", "orchestrate")),
 }
 

@@ -47,6 +47,11 @@ def is_frozen(key: str) -> bool:
     return _stat_flag(key) is not None
 
 
+def is_stopped(path: str) -> bool:
+    """Has agent 3 flagged this node's instance as stopped? Earlier agents freeze it instead."""
+    return locate_flag(path).with_name("stopped").exists()
+
+
 def is_held(key: str) -> bool:
     """Is there a flag that osvc_ha has made?"""
     return find_held_since(key) is not None
@@ -107,16 +112,28 @@ def release_instance(path: str, agent: str, host: Host) -> None:
 
 def _thaw_if_held(path: str, agent: str, host: Host) -> None:
     if is_held(path):
+        # The hold goes last, because only it shows that the stop was not a person's.
+        _undo_stop_flag(path, agent, host)
         act_on_instance(path, "thaw_instance", agent, host)
 
 
+def _undo_stop_flag(path: str, agent: str, host: Host) -> None:
+    """With that flag on all nodes, no agent would start the service again when a majority is back."""
+    if is_stopped(path):
+        act_on_instance(path, "unstop_instance", agent, host)
+
+
 def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
-    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a freeze that looks like a person's."""
+    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a flag that looks like a person's."""
     with host.lock(LOCKS / short_name(path), seconds):
-        make_hold(path, host.now())
+        is_wanted = not is_stopped(path)
+        if is_wanted:
+            make_hold(path, host.now())
         act_on_instance(path, "stop_instance", agent, host, seconds)
         # The guard removes a hold that is left.
         with suppress(ApplyError):
+            if is_wanted:
+                _undo_stop_flag(path, agent, host)
             _thaw_if_held(path, agent, host)
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from osvc_ha.agents.moments import moment
-from osvc_ha.cluster.reading import some
+from osvc_ha.cluster.reading import choose_name, some
 from osvc_ha.cluster.types import Cluster
 
 WHERE = "the agent's status"
@@ -46,7 +46,7 @@ def _read_times_of_v3(cluster: Cluster, status: Mapping[str, Any], gone: str) ->
         heartbeat = _descend(status, "cluster", "node", listener, "daemon", "heartbeat")
         for stream in heartbeat.get("streams") or ():
             if str(stream.get("id")).endswith(".rx"):
-                last = _descend(stream, "peers", gone).get("last_beating_at")
+                last = _descend(stream, choose_name(stream, "peers"), gone).get("last_beating_at")
                 yield listener, moment(str(last))
 
 

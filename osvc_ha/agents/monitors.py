@@ -7,7 +7,7 @@ from typing import Any
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.cluster.freezes import NODE, Flag, Report
-from osvc_ha.cluster.reading import actor_path
+from osvc_ha.cluster.reading import actor_path, choose_name
 
 Entry = Mapping[str, Any]
 
@@ -50,7 +50,10 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, tuple[Entry, 
 
     flags = {path: Flag(time(reported, "frozen")) for path, (reported, _) in services.items()}
     flags[NODE] = Flag(time(status, "frozen"), time(monitor, "local_expect_updated"))
-    arbitrators = [at(status, "arbitrators", name) for name in at(status, "arbitrators")]
+    resources = {path: at(reported, choose_name(reported, "resources")) for path, (reported, _) in services.items()}
+    stops = {path: time(reported, "stopped") for path, (reported, _) in services.items()}
+    asked = at(status, choose_name(status, "arbitrators"))
+    arbitrators = [at(asked, name) for name in asked]
     weights = [(arbitrator.get("weight") or 1, arbitrator.get("status") == "up") for arbitrator in arbitrators]
     return Report(
         str(monitor.get(state, "")),
@@ -58,11 +61,12 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, tuple[Entry, 
         frozenset(node for node, generation in at(status, "gen").items() if generation),
         {key: flag for key, flag in flags.items() if flag.at},
         (sum(weight for weight, up in weights if up), sum(weight for weight, _ in weights)),
-        {path: tuple(_lines(at(reported, "resources"))) for path, (reported, _) in services.items()},
-        {path: _list_down(at(reported, "resources")) for path, (reported, _) in services.items()},
-        {path: _list_warnings(at(reported, "resources")) for path, (reported, _) in services.items()},
+        {path: tuple(_lines(own)) for path, own in resources.items()},
+        {path: _list_down(own) for path, own in resources.items()},
+        {path: _list_warnings(own) for path, own in resources.items()},
         {path: time(reported, "last_started") for path, (reported, _) in services.items() if f"last_started{suffix}" in reported},
         {path: time(own, f"{state}_updated") for path, (_, own) in services.items()},
+        {path: stopped_at for path, stopped_at in stops.items() if stopped_at},
     )
 
 

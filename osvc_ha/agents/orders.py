@@ -24,7 +24,7 @@ from osvc_ha.cluster.agent_words import WORDS, list_creation_words, list_provisi
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import identity_of
-from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.node_files import hash_file
 from osvc_ha.machine.parallel import of_each
@@ -256,14 +256,26 @@ class Orders:
         self.clear(path)
         service = self.read().object(path)
         if would_provision_twice(service):
-            # A new instance is frozen.
+            # Earlier agents freeze a new instance.
             for what in ("provision_standby", "thaw_instance"):
                 of_each(partial(self.act, path, what), standbys)
         elif not all(instance.provisioned for instance in service.instances.values()):
-            self.give(list_provision_words(path))
+            self._bring_up(list_provision_words(path))
         elif not service.placed():
-            self.give((path, "start"))
+            self._bring_up((path, "start"))
         self.await_up(path)
+
+    def _bring_up(self, words: Sequence[str]) -> None:
+        """Give `provision` or `start`, and leave the service unfrozen. Only earlier agents do that by themselves."""
+        path = words[0]
+        self.give(words)
+        self.await_up(path)
+        if any(instance.frozen for instance in self._list_living_instances(path)):
+            self.thaw(path)
+
+    def _list_living_instances(self, path: str) -> list[Instance]:
+        cluster = self.read()
+        return [instance for node, instance in cluster.object(path).instances.items() if node in cluster.alive()]
 
     def stop(self, path: str) -> None:
         """Stop a service on all nodes."""
@@ -280,6 +292,8 @@ class Orders:
         """Leave a service to the agents again."""
         self._set_frozen(path, WORDS[self.agent]["thaw"][0], False)
         self._await_end_of_order(path)
+        stopped = [instance.node for instance in self._list_living_instances(path) if instance.stopped and not instance.up]
+        of_each(partial(self.act, path, "unstop_instance"), stopped)
 
     def _set_frozen(self, path: str, word: str, frozen: bool) -> None:
         def is_set() -> bool:

@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 from osvc_ha.agents import peer_configs
 from osvc_ha.agents.sockets import READ_SECONDS
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.cluster.reading import actor_path, parse_json, some
+from osvc_ha.cluster.reading import actor_path, choose_name, parse_json, some
 from osvc_ha.cluster.types import Sections, full_path
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
@@ -79,7 +79,8 @@ def instance_status(host: Host, socket: Path, path: str, node: str) -> Mapping[s
 
 def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Mapping[str, Any]]:
     """Map rid to resource status, from the agent's status of an instance."""
-    resources = some(instance_status(host, socket, path, node), f"agent 3 status of {path}: data.status", "resources")
+    reported = instance_status(host, socket, path, node)
+    resources = some(reported, f"agent 3 status of {path}: data.status", choose_name(reported, "resources"))
     return {rid: resource for rid, resource in resources.items() if isinstance(resource, Mapping)}
 
 

@@ -68,6 +68,8 @@ WORDS: Mapping[str, Mapping[str, Words]] = {
         "start_instance": ("instance", "start"),
         "thaw_instance": ("instance", "unfreeze"),
         "freeze_instance": ("instance", "freeze"),
+        # Only an agent that has flagged an instance as stopped knows this one.
+        "unstop_instance": ("instance", "unstop"),
         "provision_leader": ("instance", "provision", "--leader"),
         "provision_standby": ("instance", "provision"),
         "schedules": ("schedule", "list", "-o", "json"),

@@ -37,6 +37,7 @@ class Report(NamedTuple):
     down: service -> its resources that are down. warnings: service -> resource -> the lines of its log that are no facts.
     starts: service -> when it was last started there, 0 for never. Only agent 3 tells that.
     changes: service -> when the state of its monitor last changed.
+    stops: service -> when its instance got the flag of ``Instance.stopped``.
     """
 
     state: str = ""
@@ -49,6 +50,7 @@ class Report(NamedTuple):
     warnings: Mapping[str, Mapping[str, Sequence[str]]] = {}
     starts: Mapping[str, float] = {}
     changes: Mapping[str, float] = {}
+    stops: Mapping[str, float] = {}
 
     @property
     def joining(self) -> bool:
@@ -91,6 +93,24 @@ def list_missed_freezes(cluster: Cluster, reports: Reports, since: float) -> tup
         and find_persons_freeze(cluster, reports, cluster.local, path) is None
         and has_missed_freeze(cluster, reports, path, since)
     )
+
+
+def list_missed_stops(cluster: Cluster, reports: Reports, since: float) -> tuple[str, ...]:
+    """Return the services that a person has stopped on all other living nodes since then, with an agent whose stop freezes nothing."""
+
+    def is_missed(service: Object) -> bool:
+        own = service.instances.get(cluster.local)
+        if service.orchestrate != "ha" or own is None or own.stopped:
+            return False
+        peers = [node for node in cluster.alive() if node != cluster.local and node in service.scope]
+        return bool(peers) and all(_has_person_stopped(reports, peer, service.path, since) for peer in peers)
+
+    return tuple(path for path, service in sorted(cluster.objects_here().items()) if is_missed(service))
+
+
+def _has_person_stopped(reports: Reports, node: str, path: str, since: float) -> bool:
+    stopped_at = reports.get(node, Report()).stops.get(path)
+    return stopped_at is not None and stopped_at > since and not is_held(reports, node, path)
 
 
 def is_drained(reports: Reports, node: str, since: float) -> bool:

@@ -76,6 +76,12 @@ def some(document: Mapping[str, Any], where: str, key: str) -> Mapping[str, Any]
     return {} if document.get(key) is None else section(document, where, key)
 
 
+def choose_name(document: Mapping[str, Any], plural: str) -> str:
+    """Return the key of a map in an agent's status. Agent 3 names it in the singular since its release, and its candidates did not."""
+    singular = plural.removesuffix("s")
+    return singular if singular in document else plural
+
+
 def text_at(document: Mapping[str, Any], where: str, key: str) -> str:
     """Return the string at ``key``; ObserveError when it is missing or of another type."""
     if key not in document:
@@ -148,13 +154,22 @@ def read_order(monitor: Mapping[str, Any]) -> str:
 
 
 def instance_of(
-    known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any, order: str
+    known: Known,
+    where: str,
+    node: str,
+    avail: Any,
+    overall: Any,
+    frozen: bool,
+    provisioned: Any,
+    state: Any,
+    order: str,
+    stopped: bool = False,
 ) -> Instance:
     """Return one report as an Instance.
 
     Equal ones share it: a thousand services on ten nodes have ten thousand reports, nearly all equal.
     """
-    key = (node, avail, overall, frozen, provisioned, state, order)
+    key = (node, avail, overall, frozen, provisioned, state, order, stopped)
     try:
         found = known.get(key)
     except TypeError as error:
@@ -163,7 +178,7 @@ def instance_of(
         if not isinstance(avail, str):
             raise ObserveError(f"{_at(where, 'avail')} should be a string, not {kind_of(avail)}")
         removing = order in ("purged", "unprovisioned")
-        found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, order)
+        found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, order, stopped)
         known[key] = found
     return found
 

@@ -42,11 +42,11 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
         return SERVING if whole and not failed and all(instance.avail in ("up", *RESTING) for instance in instances) else DEGRADED
 
     def is_kept_down(instance: Instance) -> bool:
-        frozen = instance.frozen and not is_held(reports, instance.node, service.path)
+        barred = instance.barred and not is_held(reports, instance.node, service.path)
         return (
             instance.avail in RESTING
             and not instance.starting
-            and (frozen or instance.provisioned is False or service.orchestrate in ("", "no"))
+            and (barred or instance.provisioned is False or service.orchestrate in ("", "no"))
         )
 
     # Without any report on a living node, nobody knows of a stop.
@@ -73,7 +73,7 @@ def _runs_container(service: Object, reports: Reports, node: str) -> bool:
 def find_half_started(service: Object, cluster: Cluster, reports: Reports) -> tuple[str, ...]:
     """Return the nodes with an instance of which only a part is down. An agent neither starts nor stops such an instance."""
     idle = (
-        instance for instance in service.instances.values() if instance.avail == "warn" and instance.state == "idle" and not instance.frozen
+        instance for instance in service.instances.values() if instance.avail == "warn" and instance.state == "idle" and not instance.barred
     )
     nodes = (node for node in map(cluster.node, (instance.node for instance in idle)) if node.alive and not node.frozen)
     return tuple(node.name for node in nodes if reports.get(node.name, Report()).down.get(service.path))
@@ -145,9 +145,13 @@ def _why(service: Object, node: str, instance: Instance | None, cluster: Cluster
         return "; ".join(filter(None, (f"the agent is at work: {instance.state}", error or warnings))), ""
     if instance.provisioned is False:
         return "not provisioned", f"{om} provision"
-    if instance.frozen and not instance.up:
+    if instance.barred and not instance.up:
         if is_held(reports, node, path):
             return "osvc_ha is stopping it there", ""
+        if instance.stopped and not service.placed():
+            return "stopped, or its deploy has not ended", f"{om} start"
+        if instance.stopped:
+            return "stopped", _on(node, spelled(cluster.agent, "unstop_instance", path=path))
         if not service.placed():
             return "frozen by a stop or a freeze, or its deploy has not ended", f"{om} start"
         return "frozen by a stop or a freeze", _on(node, spelled(cluster.agent, "thaw_instance", path=path))

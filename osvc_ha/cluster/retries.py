@@ -102,8 +102,8 @@ def is_troubled(service: Object, cluster: Cluster) -> bool:
 def is_retried(service: Object, node: str, cluster: Cluster) -> bool:
     """Does a node try its failed instance again, as far as the other nodes can tell?"""
     instance = service.instances[node]
-    is_frozen = instance.frozen or (cluster.node(node).frozen and not cluster.node(node).held)
-    return instance.state in RETRIED and not is_frozen and _is_left_to_the_cluster(service, node, cluster)
+    is_barred = instance.barred or (cluster.node(node).frozen and not cluster.node(node).held)
+    return instance.state in RETRIED and not is_barred and _is_left_to_the_cluster(service, node, cluster)
 
 
 def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) -> Retry | None:
@@ -111,7 +111,7 @@ def choose_retry(service: Object, cluster: Cluster, local: Local, tries: int) ->
     if not is_troubled(service, cluster) or not _is_left_to_the_cluster(service, cluster.local, cluster):
         return None
     own = service.instances[cluster.local]
-    if own.frozen or own.state not in RESTING or local.is_stopped:
+    if own.barred or own.state not in RESTING or local.is_stopped:
         return None
     retry = _choose_for_instance(service, cluster, local, PAUSES[min(tries, len(PAUSES) - 1)])
     if service.is_ordered:

@@ -149,7 +149,7 @@ def _can_run(service: Object, node: str, cluster: Cluster) -> bool:
     instance = service.instances.get(node)
     if instance is None or instance.state.endswith("failed"):
         return False
-    return instance.up or (bool(instance.provisioned) and not instance.frozen and not cluster.node(node).frozen)
+    return instance.up or (bool(instance.provisioned) and not instance.barred and not cluster.node(node).frozen)
 
 
 def find_stuck_service(cluster: Cluster, faults: Collection[Fault], waits: Mapping[str, float]) -> str | None:

@@ -140,7 +140,7 @@ def _instance(node: str, instances: Mapping[str, Any], where: str, known: Known)
     frozen = report.get("frozen") is True
     state = report.get("state", "idle")
     order = "purged" if report.get("removing") is True else ""
-    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, order)
+    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, order, report.get("stopped") is True)
 
 
 def _object_out(found: Object) -> dict[str, Any]:
@@ -157,6 +157,7 @@ def _object_out(found: Object) -> dict[str, Any]:
                 "provisioned": instance.provisioned,
                 "state": instance.state,
                 **({"removing": True} if instance.removing else {}),
+                **({"stopped": True} if instance.stopped else {}),
             }
             for node, instance in found.instances.items()
         },

@@ -68,6 +68,7 @@ class Instance:
 
     provisioned: None when only some of its resources are. removing: the agent has the order to purge or unprovision all instances.
     order: the one for the whole service that the agent still holds, such as "started". Agent 3 refuses the next order until then.
+    stopped: agent 3's flag on an instance that is new or was stopped, which ends when the service runs. Earlier agents freeze that one.
     """
 
     node: str
@@ -78,6 +79,12 @@ class Instance:
     state: str = "idle"
     removing: bool = False
     order: str = field(default="", compare=False)
+    stopped: bool = False
+
+    @property
+    def barred(self) -> bool:
+        """The agent does not start it by itself."""
+        return self.frozen or self.stopped
 
     @property
     def ordered(self) -> bool:
@@ -252,7 +259,7 @@ class Cluster:
         service = self.object(path)
         first = service.scope.index(after) + 1 if after in service.scope else 0
         found = (service.instances.get(node) for node in (*service.scope[first:], *service.scope[:first]) if node != after)
-        idle = (instance for instance in found if instance and instance.state == "idle" and instance.provisioned and not instance.frozen)
+        idle = (instance for instance in found if instance and instance.state == "idle" and instance.provisioned and not instance.barred)
         nodes = (self.node(instance.node) for instance in idle if not instance.up)
         return tuple(node.name for node in nodes if node.alive and not node.frozen)
 

@@ -13,6 +13,7 @@ from typing import Any
 from osvc_ha.cluster.reading import (
     Known,
     actor_path,
+    choose_name,
     instance_of,
     names_at,
     preferred,
@@ -30,6 +31,8 @@ AGENT = "3"
 STATUS = "agent 3 status: "
 # Go's zero time: "never".
 ZERO_TIME = "0001-01-01"
+# The state after `monitor_action = switch`. The agent treats it as a failed start, which earlier agents also call it.
+EVICTED = "evicted"
 
 
 def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], local: str) -> Cluster:
@@ -73,7 +76,7 @@ def list_beating_peers(entries: Mapping[str, Any], local: str) -> frozenset[str]
         peer
         for stream in streams
         if str(stream.get("id")).endswith(".rx") and stream.get("state") == "running"
-        for peer, seen in some(stream, f"{where}.daemon.heartbeat.streams", "peers").items()
+        for peer, seen in some(stream, f"{where}.daemon.heartbeat.streams", choose_name(stream, "peers")).items()
         if isinstance(seen, Mapping) and _is_beating(seen, some(entries, f"{STATUS}cluster.node", peer), peer)
     )
 
@@ -151,7 +154,10 @@ def _instance(node: str, entry: Mapping[str, Any], where: str, known: Known) -> 
     frozen = _is_set(status.get("frozen_at"))
     provisioned = status.get("provisioned", True)
     state = monitor.get("state", "")
-    return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, read_order(monitor))
+    if state == EVICTED:
+        state = "start failed"
+    stopped = _is_set(status.get("stopped_at"))
+    return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, read_order(monitor), stopped)
 
 
 def _is_set(moment: object) -> bool:

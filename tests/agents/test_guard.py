@@ -64,7 +64,8 @@ def reunite(lab):
     def is_whole():
         cluster = lab.cluster("n1")
         frozen = any(one.frozen for one in (*cluster.nodes.values(), *cluster.object(WEB).instances.values()))
-        return not frozen and list(lab.placed(WEB)) == find_running(lab) and len(lab.placed(WEB)) == 1
+        stopped = any(one.stopped for one in cluster.object(WEB).instances.values())
+        return not frozen and not stopped and list(lab.placed(WEB)) == find_running(lab) and len(lab.placed(WEB)) == 1
 
     for node in lab.names:
         lab.machines.heal(node) if lab.machines.running(node) else lab.boot(node)
@@ -183,7 +184,7 @@ def test_a_returning_node_takes_over_a_stop_of_the_service_and_no_single_freeze(
     lab.boot(away)
     lab.wait_complete()
     until("its release", lambda: not is_held(lab, away), 60)
-    lab.wait("its freeze", lambda: lab.cluster(home).object(WEB).instances[away].frozen)
+    lab.wait("its flag", lambda: lab.cluster(home).object(WEB).instances[away].barred)
     assert find_running(lab) == []
     lab.shell(home, f"om {WEB} start")
     reunite(lab)

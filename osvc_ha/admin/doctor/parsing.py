@@ -13,7 +13,7 @@ from osvc_ha.admin.install.state import HOOK, LABEL, REJOIN
 from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.networks import find_network, has_table
-from osvc_ha.cluster.reading import actor_path, some
+from osvc_ha.cluster.reading import actor_path, choose_name, some
 from osvc_ha.cluster.timers import Heartbeat, read_heartbeat
 from osvc_ha.cluster.types import Cluster, Object, Sections
 
@@ -220,11 +220,11 @@ def _parse_node_of_v3(node: NodeFacts, entry: Mapping[str, Any], where: str) -> 
     grace = config.get("rejoin_grace_period")
     return replace(
         node,
-        version=str(status.get("agent", "")),
+        version=str(some(entry, where, "agent").get("version") or status.get("agent", "")),
         ready=ready * NANOSECOND if isinstance(ready, (int, float)) else None,
         grace=grace * NANOSECOND if isinstance(grace, (int, float)) else None,
         split=str(config.get("split_action", "")),
-        votes=_parse_votes(status.get("arbitrators")),
+        votes=_parse_votes(status.get(choose_name(status, "arbitrators"))),
     )
 
 

@@ -37,7 +37,7 @@ def _parse_runs(listed: Any, only: str, local: str) -> Iterator[Run]:
         for item in listed["items"]:
             if item["meta"]["node"] == local:
                 entry = item["data"]
-                yield Run(full_path(item["meta"]["object"]), entry["key"], entry["schedule"], moment(entry["next_run_at"]) or 0)
+                yield Run(full_path(item["meta"]["object"]), entry["key"], entry["schedule"], moment(entry["next_run_at"] or "") or 0)
         return
     by_path = listed if isinstance(listed, dict) else {only: listed}
     for path, entries in by_path.items():

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from osvc_ha.agents import v3
+from osvc_ha.cluster.reading import choose_name
 
 Words = tuple[str, ...]
 # On agent 3 a purge is several actions in a row, each with a process and a status of its own.
@@ -61,7 +62,8 @@ def _read_status_3(text: str, rid: str) -> tuple[str, str]:
     document: Any = json.loads(text)
     instance = document["items"][0] if isinstance(document, dict) and "items" in document else document[0]
     instance = instance.get("data", instance)
-    found = instance["status"]["resources"].get(rid, {})
+    status = instance["status"]
+    found = status[choose_name(status, "resources")].get(rid, {})
     said = (f"{entry.get('level')}: {entry.get('message')}" for entry in found.get("log") or ())
     return str(found.get("status", "")), " / ".join(said)
 

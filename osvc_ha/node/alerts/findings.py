@@ -131,7 +131,7 @@ class Observer:
         left = [node for node in past.nodes if node not in nodes]
         # What has run on a lost node is named in the message about that node.
         instances = [service.instances[node] for node in left if node in alive and node in service.instances]
-        if (left and service.is_ordered) or self._announced.intersection(left) or any(one.leaving or one.frozen for one in instances):
+        if (left and service.is_ordered) or self._announced.intersection(left) or any(one.leaving or one.barred for one in instances):
             past.planned = True
         elif instances and not past.planned:
             past.failed_at = now
@@ -182,7 +182,7 @@ class Observer:
 def _list_failing(service: Object, instances: Sequence[Instance], before: Collection[str]) -> tuple[str, ...]:
     """Return the nodes whose instance fails. The agents forget a failure at each new try, and a finding has to outlast those."""
     lacks_instance = sum(instance.avail == "up" for instance in instances) < service.count_wanted()
-    trying = {one.node for one in instances if lacks_instance and one.node in before and one.avail != "up" and not one.frozen}
+    trying = {one.node for one in instances if lacks_instance and one.node in before and one.avail != "up" and not one.barred}
     return tuple(one.node for one in instances if one.state.endswith("failed") or one.node in trying)
 
 

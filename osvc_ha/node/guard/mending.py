@@ -163,6 +163,9 @@ class Mending:
             LOG.info("%s is frozen here too, because a person has stopped or frozen it while this node was away", path)
             holds.give_to_person(path)
             act_on_instance(path, "freeze_instance", cluster.agent, self._host)
+        for path in freezes.list_missed_stops(cluster, reports, since):
+            LOG.info("%s is stopped here too, because a person has stopped it while this node was away", path)
+            act_on_instance(path, "stop_instance", cluster.agent, self._host)
         with self._state.turn:
             if self._still_holds(backing) and self._state.stops.are_noticed() and not holds.UNFIT.exists():
                 holds.release_node(self._host)

@@ -8,6 +8,7 @@ from itertools import groupby
 from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import list_members
+from osvc_ha.cluster.types import Object
 from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
 from osvc_ha.project.ledger.writer import SILENCE_SECONDS, Displaced, Reader, Writer, ask_living
@@ -39,16 +40,21 @@ def plan_head(reader: Reader, nodes: dict[str, NodeFacts], orders: Orders) -> li
     return plan_project(reader.find_revision(head.goal), reader.current, head, Observed(reader.project, orders.read(), nodes))
 
 
+def _is_left_by_person(service: Object, node: str) -> bool:
+    """The flag of a stopped standby does not count, because the agent removes it while the service runs elsewhere."""
+    instance = service.instances[node]
+    is_stopped_member = instance.stopped and not instance.up and service.topology == "flex"
+    return bool(instance.provisioned) and (instance.frozen or is_stopped_member)
+
+
 def describe_found(project: str, goal: Revision, orders: Orders) -> Found:
     """Return how people have left a project."""
     cluster = orders.read()
     services = [cluster.objects[path] for path in list_members(project, cluster)]
     stopped = [service.path for service in services if not is_active(service)]
-    # The agents freeze a service that is stopped or new. A change that starts it thaws it.
+    # Earlier agents freeze a service that is stopped or new. A change that starts it thaws it.
     running = (service for service in services if service.path not in stopped)
-    frozen = [
-        f"{one.path}@{node}" for one in running for node, instance in one.instances.items() if instance.frozen and instance.provisioned
-    ]
+    frozen = [f"{one.path}@{node}" for one in running for node in one.instances if _is_left_by_person(one, node)]
     stores = {path: store for path, store in goal.stores.items() if path in cluster.objects}
     values = {path: {key: cluster.objects[path].env.get(key, "") for key in store.values} for path, store in stores.items()}
     return Found(stopped, frozen, (), values)

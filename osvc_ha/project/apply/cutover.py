@@ -173,7 +173,7 @@ class Cutover:
         service = self._services[path]
         found = orders.read().objects.get(path)
         if found is None and service.group.moves and not service.folder:
-            # A new service is frozen, so it can have its containers before the old ones stop.
+            # The agents start no new service, so it can have its containers before the old ones stop.
             orders.stop_and_configure(path, _close_listeners(self._changed.pop(path)))
         elif not found or has_containers(found.config) or not service.folder or way_of(found.config) != service.group.way:
             orders.stop_and_configure(path, self._write_waiting_config(path))

@@ -69,9 +69,9 @@ def _stop_instances(path: str, nodes: Sequence[str], orders: Orders) -> None:
 
 
 def start_frozen(path: str, nodes: Sequence[str], orders: Orders) -> None:
-    """Start a new service on these nodes, and leave it frozen. The agents would need ten seconds to agree on that."""
+    """Start a new service on these nodes, and thaw nothing. The agents would need ten seconds to agree on that."""
     service = orders.read().object(path)
-    if not all(instance.frozen and instance.provisioned for instance in service.instances.values()):
+    if not all(instance.barred and instance.provisioned for instance in service.instances.values()):
         orders.start(path)
         return
     of_each(lambda node: orders.act(path, "start_instance", node), nodes)

@@ -121,7 +121,7 @@ def choose_values(path: str, goal: Revision, head: Head) -> Mapping[str, str]:
 def is_active(service: Object) -> bool:
     """Does a service run, or would the agents start it?"""
     instances = service.instances.values()
-    return any(one.up or one.starting or (one.provisioned and not one.frozen) for one in instances)
+    return any(one.up or one.starting or (one.provisioned and not one.barred) for one in instances)
 
 
 class _Planner:
@@ -361,8 +361,8 @@ def _is_unprovisioned(instance: Instance) -> bool:
 
 
 def _is_half_started(member: Instance) -> bool:
-    """An import starts as little as serves, and keeps the rest frozen."""
-    return member.frozen and not (member.up and member.provisioned)
+    """An import starts as little as serves, and keeps the rest frozen or stopped."""
+    return member.barred and not (member.up and member.provisioned)
 
 
 def preview_head(head: Head, number: int) -> Head:

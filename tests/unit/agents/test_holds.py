@@ -6,7 +6,8 @@ import pytest
 
 from osvc_ha.agents import holds
 from osvc_ha.cluster.freezes import NODE
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
+from osvc_ha.planner.errors import ApplyError
 
 PATH = "prod/svc/shop"
 
@@ -57,3 +58,59 @@ def test_only_the_first_file_of_an_instance_is_the_freeze_of_its_creation(var, n
         made = (folder / name).stat().st_mtime_ns
         assert Host().wait(lambda made=made: (var / "clock").touch() or (var / "clock").stat().st_mtime_ns > made, 5)
     assert holds.is_from_creation(PATH, Host()) == is_new
+
+
+class Flagging(Host):
+    """A node whose `om` changes an instance's flags. flag: the one that its stop makes. failing: a verb that fails."""
+
+    def __init__(self, folder, flag, failing=""):
+        super().__init__()
+        folder.mkdir(parents=True)
+        self.folder = folder
+        self.flag = flag
+        self.failing = failing
+        self.verbs = []
+
+    def run(self, argv, *_):
+        verb = argv[-1]
+        self.verbs.append(verb)
+        if verb == self.failing:
+            return Completed(1, "", "busy")
+        if verb != "stop":
+            (self.folder / {"unstop": "stopped", "unfreeze": "frozen"}[verb]).unlink()
+        elif not (self.folder / self.flag).exists():
+            (self.folder / self.flag).touch()
+        return Completed(0, "", "")
+
+
+@pytest.mark.parametrize(
+    ("flag", "persons", "verbs"),
+    [
+        ("frozen", [], ["stop", "unfreeze"]),
+        ("frozen", ["frozen"], ["stop"]),
+        ("stopped", [], ["stop", "unstop", "unfreeze"]),
+        ("stopped", ["frozen"], ["stop", "unstop"]),
+        ("stopped", ["stopped"], ["stop"]),
+    ],
+)
+def test_a_stop_by_the_guard_leaves_only_the_flags_of_a_person(var, monkeypatch, flag, persons, verbs):
+    """An agent whose stop freezes does not know `unstop`."""
+    monkeypatch.setattr(holds, "LOCKS", var / "locks")
+    host = Flagging(var / "namespaces" / PATH, flag)
+    for name in persons:
+        (host.folder / name).touch()
+    holds.stop_instance(PATH, "3", host, 5)
+    assert (os.listdir(host.folder), host.verbs) == (persons, verbs)
+
+
+def test_the_hold_stays_until_the_flag_of_its_stop_is_gone(var, monkeypatch):
+    """The guard finds the hold later."""
+    monkeypatch.setattr(holds, "LOCKS", var / "locks")
+    host = Flagging(var / "namespaces" / PATH, "stopped", failing="unstop")
+    holds.stop_instance(PATH, "3", host, 5)
+    with pytest.raises(ApplyError):
+        holds.release_instance(PATH, "3", host)
+    assert holds.is_held(PATH)
+    host.failing = ""
+    holds.release_instance(PATH, "3", host)
+    assert os.listdir(host.folder) == []
