@@ -60,7 +60,17 @@ def is_held(key: str) -> bool:
 def find_held_since(key: str) -> float | None:
     """Return since when the cluster's orders may have missed this node; None without a hold."""
     flag = _stat_flag(key)
-    return flag.st_atime if flag and flag.st_mtime == HELD_AT else None
+    if flag is None or flag.st_mtime != HELD_AT:
+        return None
+    if key == NODE:
+        with suppress(FileNotFoundError):
+            return _locate_beginning().stat().st_mtime
+    return flag.st_atime
+
+
+def _locate_beginning() -> Path:
+    """Return the file whose time is the beginning of the node's hold. Agent 3 reads the flag, which changes its time of access."""
+    return locate_flag(NODE).with_name("osvc_ha_held_since")
 
 
 def make_hold(key: str, since: float) -> None:
@@ -69,6 +79,9 @@ def make_hold(key: str, since: float) -> None:
     draft = flag.with_name(f"hold.{os.getpid()}.{threading.get_ident()}")
     try:
         flag.parent.mkdir(parents=True, exist_ok=True)
+        if key == NODE and not is_frozen(NODE):
+            _locate_beginning().touch()
+            os.utime(_locate_beginning(), (since, since))
         draft.touch()
         os.utime(draft, (since, HELD_AT))
         # The flag must never exist with another time, and must not replace a person's.
@@ -88,6 +101,8 @@ def give_to_person(key: str) -> None:
 def release_node(host: Host) -> None:
     """Remove the node's hold. Both agents watch that file."""
     if is_held(NODE):
+        # Not after the flag, because a new hold may have begun by then.
+        host.remove(_locate_beginning())
         host.remove(locate_flag(NODE))
         # Agent 2.1 renews that time only when it is stopped.
         with suppress(OSError):

@@ -6,6 +6,7 @@ import pytest
 
 from osvc_ha.agents import holds
 from osvc_ha.cluster.freezes import NODE
+from osvc_ha.cluster.types import HELD_AT
 from osvc_ha.host import Completed, Host
 from osvc_ha.planner.errors import ApplyError
 
@@ -24,15 +25,24 @@ def var(tmp_path, monkeypatch):
 
 
 def test_a_starting_agent_finds_its_node_frozen_and_no_freeze_of_a_peer_new(var):
-    """The hold remembers since when the node was away, also over a second start."""
+    """The hold remembers since when the node was away, also over a second start, and when the agent has read the flag."""
     (var / "last_shutdown").touch()
     os.utime(var / "last_shutdown", (5000, 5000))
     for _ in range(2):
         holds.hold_for_rejoin(Host())
-        assert holds.find_held_since(NODE) == 5000 and os.listdir(var / "node") == ["frozen"]
+        (var / "node/frozen").read_bytes()
+        assert holds.find_held_since(NODE) == 5000 and sorted(os.listdir(var / "node")) == ["frozen", "osvc_ha_held_since"]
         assert (var / "last_shutdown").stat().st_mtime > Host().now()
     holds.release_node(Host())
-    assert not holds.is_frozen(NODE) and (var / "last_shutdown").stat().st_mtime <= Host().now()
+    assert os.listdir(var / "node") == [] and (var / "last_shutdown").stat().st_mtime <= Host().now()
+
+
+def test_a_hold_of_the_last_release_keeps_its_beginning(var):
+    """It has only the flag."""
+    (var / "node/frozen").touch()
+    os.utime(var / "node/frozen", (5000, HELD_AT))
+    holds.make_hold(NODE, 6000)
+    assert holds.find_held_since(NODE) == 5000
 
 
 @pytest.mark.parametrize("how", ["om node freeze", "the kernel's option"])
