@@ -46,6 +46,7 @@ KEYWORDS = "hostname privileged stdin_open:interactive tty user userns_mode:user
 # The agents hand a secret to the engine's client in its environment, where these would change the client itself.
 OF_CLIENT = re.compile(r"PATH\Z|HOME\Z|TMPDIR\Z|DOCKER_|LD_|.*[^\w.-]", re.ASCII)
 LONGEST_SHOWN = 200
+LINE_BREAK = re.compile(r"[\r\n]")
 HOSTS = "/etc/hosts"
 UNITS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3}
 IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
@@ -256,10 +257,20 @@ class Resource:
             public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.may_be_in(value))
             if OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
                 self._add_option("env", f"{name}={value}", "" if public else key, not public)
+            elif draft.choices.agent == "3" and LINE_BREAK.search(value):
+                self._carry_lines(name, value, public)
             else:
                 secret.append(f"{name}={draft.object_name}/{draft.keep('sec', f'{container.name}.{name}', value)}")
         if secret:
             self._section["secrets_environment"] = " ".join(secret)
+
+    def _carry_lines(self, name: str, value: str, public: bool) -> None:
+        """Agent 3 gives the engine a file with one secret a line. So a value of several lines can only be an argument, which all see."""
+        key = f"environment.{name}"
+        if not public:
+            what = "has a line break and may be secret, which agent 3 cannot give to a container"
+            raise ConfigError(f"services.{self._container.name}.{key}: {what}; put it into a file under `secrets`")
+        self._add_option("env", f"{name}={value}", key)
 
     def _carry_mounts(self) -> None:
         container = self._container

@@ -81,10 +81,12 @@ def override():
     """Generated text in every place of the worker."""
     texts = [*odd_texts(24), "".join(PIECES)]
     files = {f"file{number}": {"content": text} for number, text in enumerate((*texts[-5:], "\ufeffa\r\nb \n"))}
+    # Agent 3 takes a line break only in a value that is no secret.
+    values = [*(text.replace("\n", "") for text in texts), "", "two\nlines"]
     worker = {
         "entrypoint": ["sh", "-c"],
         "command": ["exec sleep 1d", *PIECES, *texts],
-        "environment": {f"odd_{number}": text for number, text in enumerate((*texts, "", "a\r\n"))},
+        "environment": {f"odd_{number}": text for number, text in enumerate(values)},
         "labels": {f"odd.{number}": text for number, text in enumerate(texts)},
         "configs": [{"source": name, "target": f"/odd/{name}", "mode": 0o440, "uid": "7", "gid": "8"} for name in files],
         "secrets": [{"source": "token", "target": "/odd/token"}],

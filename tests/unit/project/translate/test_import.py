@@ -43,6 +43,13 @@ def test_every_spelling_gives_the_same_service(run, text):
     assert Path("other/svc/web.conf").read_text() == Path("opensvc/svc/web.conf").read_text()
 
 
+def test_a_harmless_variable_of_several_lines_is_an_argument(run):
+    """Agent 3 refuses to start a container with a line break in a secret."""
+    assert run({"web": {"environment": {"GREETING": "two\nlines"}}}).code == 0
+    config = Path("opensvc/svc/web.conf").read_text()
+    assert "--env=GREETING=two" in config and "secrets_environment" not in config
+
+
 @pytest.mark.parametrize(
     ("text", "option", "words"),
     [
@@ -52,6 +59,7 @@ def test_every_spelling_gives_the_same_service(run, text):
         ({"web": {"imagee": "x"}}, "", "imagee"),
         ({"web": {"command": ["a", ""]}}, "", "web.command: has an empty argument"),
         ({"web": {"labels": {"a": "\r"}}}, "", "web.labels.a: has"),
+        ({"web": {"environment": {"API_TOKEN": "a\nb"}}}, "", "web.environment.API_TOKEN: has a line break"),
         (f"{WEB}    secrets: [key]\nsecrets: {{key: {{file: lost}}}}", "", "secrets.key"),
         (WEB, "--keep=db", "db: the project has no such service"),
         (WEB, "--replicate=drbd", "drbd:SIZE"),
