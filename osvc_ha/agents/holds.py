@@ -47,6 +47,11 @@ def is_frozen(key: str) -> bool:
     return _stat_flag(key) is not None
 
 
+def is_stopped(path: str) -> bool:
+    """Has agent 3 flagged this node's instance as stopped? Earlier agents freeze it instead."""
+    return locate_flag(path).with_name("stopped").exists()
+
+
 def is_held(key: str) -> bool:
     """Is there a flag that osvc_ha has made?"""
     return find_held_since(key) is not None
@@ -55,7 +60,17 @@ def is_held(key: str) -> bool:
 def find_held_since(key: str) -> float | None:
     """Return since when the cluster's orders may have missed this node; None without a hold."""
     flag = _stat_flag(key)
-    return flag.st_atime if flag and flag.st_mtime == HELD_AT else None
+    if flag is None or flag.st_mtime != HELD_AT:
+        return None
+    if key == NODE:
+        with suppress(FileNotFoundError):
+            return _locate_beginning().stat().st_mtime
+    return flag.st_atime
+
+
+def _locate_beginning() -> Path:
+    """Return the file whose time is the beginning of the node's hold. Agent 3 reads the flag, which changes its time of access."""
+    return locate_flag(NODE).with_name("osvc_ha_held_since")
 
 
 def make_hold(key: str, since: float) -> None:
@@ -64,6 +79,9 @@ def make_hold(key: str, since: float) -> None:
     draft = flag.with_name(f"hold.{os.getpid()}.{threading.get_ident()}")
     try:
         flag.parent.mkdir(parents=True, exist_ok=True)
+        if key == NODE and not is_frozen(NODE):
+            _locate_beginning().touch()
+            os.utime(_locate_beginning(), (since, since))
         draft.touch()
         os.utime(draft, (since, HELD_AT))
         # The flag must never exist with another time, and must not replace a person's.
@@ -83,6 +101,8 @@ def give_to_person(key: str) -> None:
 def release_node(host: Host) -> None:
     """Remove the node's hold. Both agents watch that file."""
     if is_held(NODE):
+        # Not after the flag, because a new hold may have begun by then.
+        host.remove(_locate_beginning())
         host.remove(locate_flag(NODE))
         # Agent 2.1 renews that time only when it is stopped.
         with suppress(OSError):
@@ -107,16 +127,28 @@ def release_instance(path: str, agent: str, host: Host) -> None:
 
 def _thaw_if_held(path: str, agent: str, host: Host) -> None:
     if is_held(path):
+        # The hold goes last, because only it shows that the stop was not a person's.
+        _undo_stop_flag(path, agent, host)
         act_on_instance(path, "thaw_instance", agent, host)
 
 
+def _undo_stop_flag(path: str, agent: str, host: Host) -> None:
+    """With that flag on all nodes, no agent would start the service again when a majority is back."""
+    if is_stopped(path):
+        act_on_instance(path, "unstop_instance", agent, host)
+
+
 def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
-    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a freeze that looks like a person's."""
+    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a flag that looks like a person's."""
     with host.lock(LOCKS / short_name(path), seconds):
-        make_hold(path, host.now())
+        is_wanted = not is_stopped(path)
+        if is_wanted:
+            make_hold(path, host.now())
         act_on_instance(path, "stop_instance", agent, host, seconds)
         # The guard removes a hold that is left.
         with suppress(ApplyError):
+            if is_wanted:
+                _undo_stop_flag(path, agent, host)
             _thaw_if_held(path, agent, host)
 
 
