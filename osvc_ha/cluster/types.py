@@ -170,6 +170,7 @@ class Cluster:
 
     containers: those of Docker and Podman on ``local``, in the shape of Docker's API.
     resolved: node -> address from this machine's resolver or Tailscale, for nodes without a label.
+    has_candidate: the local agent is a release candidate of 3.0.
     """
 
     id: str
@@ -181,6 +182,7 @@ class Cluster:
     quorum_enabled: bool = False
     containers: tuple[Mapping[str, object], ...] = ()
     resolved: Mapping[str, str] = field(default_factory=lambda: _NONE)
+    has_candidate: bool = field(default=False, compare=False)
 
     def node(self, name: str) -> Node:
         """Return a node by name; ConfigError when the cluster has none of that name."""

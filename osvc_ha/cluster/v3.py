@@ -61,6 +61,8 @@ def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], 
         objects=_objects(about, sections_by_path(configs), names, local),
         agent=AGENT,
         quorum_enabled=config.get("quorum") is True,
+        # Only the releases describe their agent there.
+        has_candidate="agent" not in own,
     )
 
 

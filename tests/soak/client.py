@@ -40,13 +40,19 @@ def ask_project(node: str, path: str, seconds: float = ANSWER_SECONDS) -> bytes:
 class Client:
     """Make it in the network between the nodes. log: gets each answer. node: the one that it uses now."""
 
-    def __init__(self, log: Path) -> None:
-        self.node = NODES[0]
+    def __init__(self, log: Path, nodes: tuple[str, ...] = NODES) -> None:
+        self.node = nodes[0]
+        self._nodes = nodes
+        self._stopped = threading.Event()
         self.last_answer = "none yet"
         self._log = log
         self._acknowledged: list[tuple[int, float]] = []
         self._lost: dict[str, set[int]] = {store: set() for store in STORES}
         threading.Thread(target=self._write_numbers, daemon=True).start()
+
+    def stop(self) -> None:
+        """Write no more."""
+        self._stopped.set()
 
     def list_gaps(self, since: float) -> list[tuple[float, float]]:
         """Return the beginning and the end of each gap. One that still lasts ends now."""
@@ -68,7 +74,7 @@ class Client:
         return counts
 
     def _write_numbers(self) -> None:
-        nodes = itertools.cycle(NODES)
+        nodes = itertools.cycle(self._nodes)
         with self._log.open("w", buffering=1) as log:
             # No earlier run has come as far.
             for number in itertools.count(int(time.time() * 1000)):
@@ -80,4 +86,5 @@ class Client:
                     self.last_answer = f"{self.node}: {error}"
                     self.node = next(nodes)
                 print(time.strftime("%T"), f"{time.monotonic():.2f}", number, self.last_answer, file=log)
-                time.sleep(max(0, began + WRITE_INTERVAL - time.monotonic()))
+                if self._stopped.wait(began + WRITE_INTERVAL - time.monotonic()):
+                    return

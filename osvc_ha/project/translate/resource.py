@@ -54,13 +54,17 @@ IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
 
 @dataclass
 class Draft:
-    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value."""
+    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value.
+
+    takes_lines: the agent passes a secret with a line break on.
+    """
 
     project: Project
     choices: Choices
     group: Group
     node_port: Callable[[int], int]
     network: Network
+    takes_lines: bool
     env: dict[str, str] = field(default_factory=dict)
     objects: dict[str, dict[str, str]] = field(default_factory=dict)
 
@@ -257,7 +261,7 @@ class Resource:
             public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.may_be_in(value))
             if OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
                 self._add_option("env", f"{name}={value}", "" if public else key, not public)
-            elif draft.choices.agent == "3" and LINE_BREAK.search(value):
+            elif not draft.takes_lines and LINE_BREAK.search(value):
                 self._carry_lines(name, value, public)
             else:
                 secret.append(f"{name}={draft.object_name}/{draft.keep('sec', f'{container.name}.{name}', value)}")
@@ -265,7 +269,7 @@ class Resource:
             self._section["secrets_environment"] = " ".join(secret)
 
     def _carry_lines(self, name: str, value: str, public: bool) -> None:
-        """Agent 3 gives the engine a file with one secret a line. So a value of several lines can only be an argument, which all see."""
+        """Agent 3.0 gives the engine a file with one secret a line. So a value of several lines can only be an argument, which all see."""
         key = f"environment.{name}"
         if not public:
             what = "has a line break and may be secret, which agent 3 cannot give to a container"

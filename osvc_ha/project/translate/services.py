@@ -161,7 +161,8 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     if proxy:
         _add_needs_of_proxy(groups, proxy.container)
     for group in groups:
-        draft = Draft(project, choices, group, node_port, network, _join_network(group, network))
+        takes_lines = choices.agent != "3" or cluster.has_candidate
+        draft = Draft(project, choices, group, node_port, network, takes_lines, _join_network(group, network))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
         nodes = folder["env"]["nodes"] if folder else ALL_NODES
         if group.pinned:

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.host import Completed, Host
@@ -92,6 +93,31 @@ class BareLab(BootLab):
     def type_on_laptop(self, line: str, seconds: float = INIT_SECONDS) -> Completed:
         """Run a shell line there."""
         return Host().run([*self.laptop, "sh", "-c", line], seconds)
+
+    def run_on_laptop(self, line: str) -> str:
+        """Return the output of a line that has to succeed there. Its progress is shown meanwhile."""
+        print(f"laptop: {line}", flush=True)
+        done = subprocess.run([*self.laptop, "sh", "-c", line], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=False)
+        print(done.stdout, flush=True)
+        assert done.returncode == 0, line
+        return done.stdout
+
+    def kill_at(self, line: str, step: str, seconds: float = 0) -> None:
+        """Run a command there, and kill it so many seconds into a step. An earlier, killed one may have done that step."""
+        with subprocess.Popen(
+            [*self.laptop, "sh", "-c", f"exec {line}"], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
+        ) as run:
+            for said in run.stderr:
+                print(said, end="", flush=True)
+                if " s  " in said and step in said:
+                    with suppress(subprocess.TimeoutExpired):
+                        run.wait(seconds)
+                    run.kill()
+                    return
+        assert run.returncode == 0, f"{line} has failed before {step}"
+
+    def alive(self) -> tuple[str, ...]:
+        return tuple(name for name in self.machines.names if self.machines.running(name))
 
 
 def name_logins(*nodes: str) -> str:

@@ -31,6 +31,13 @@ def test_the_heartbeats_say_who_is_alive(status):
     assert cluster.node("n3").last_heard == dict.fromkeys(("n1", "n2"), moment("2027-01-09T15:56:42Z"))
 
 
+def test_a_release_is_told_from_its_candidates(status):
+    """Only those pass a secret with a line break on, and their projects have to keep updating and restoring."""
+    assert not cluster_from_v3(status, {}, "n1").has_candidate
+    del status["cluster"]["node"]["n1"]["agent"]
+    assert cluster_from_v3(status, {}, "n1").has_candidate
+
+
 def test_a_stopped_instance_is_not_frozen(status):
     """A snapshot keeps the flag."""
     cluster = cluster_from_v3(status, {}, "n1")

@@ -64,11 +64,12 @@ def test_only_an_empty_pid_file_is_removed_before_the_agent_starts(spoilt, findi
 
 
 def test_a_certificate_keeps_its_other_names(spoilt):
-    """A node that only serves an older one restarts its agent, and makes none."""
-    first = frozenset({"n1", "vip"})
+    """A node that only serves an older one makes none. It restarts its agent only if that one lacks its own name."""
+    first = frozenset({"n2", "vip"})
     made = commands(spoilt(boot=replace(BOOT, stored_names=first, served_names=first)))["certificate"]
     assert made[0].endswith("'alt_names=n1 n2 n3 vip'") and made[-1] == "om daemon restart"
     assert commands(spoilt(boot=replace(BOOT, served_names=first))) == {"certificate": ["om daemon restart"]}
+    assert commands(spoilt(boot=replace(BOOT, served_names=frozenset({"n1"})))) == {}
 
 
 def test_a_change_as_it_is_shown_does_the_same(tmp_path):
