@@ -76,8 +76,9 @@ def test_init_outlasts_each_obstacle_and_each_kill(servers):
     holder = [shutil.which("python3", path="/usr/bin"), "-c", HOLD_APT.replace("/var", str(lab.file("n1", "/var")))]
     with subprocess.Popen(holder, stdout=subprocess.PIPE) as upgrade:
         upgrade.stdout.readline()
-        lab.kill_at(f"{INIT} --yes", "n3: installing")
-        lab.wait("apt waits", lambda: not lab.machines.run("n1", ["grep", "-qi", "lock", "/var/cache/osvc_ha/apt.log"]).code)
+        with subprocess.Popen([*lab.laptop, *INIT.split(), "--yes"], stdin=subprocess.DEVNULL) as init:
+            lab.wait("apt waits", lambda: not lab.machines.run("n1", ["grep", "-qi", "lock", "/var/cache/osvc_ha/apt.log"]).code)
+            init.kill()
         upgrade.kill()
     blocked = lab.type_on_laptop(f"{INIT} --yes")
     assert blocked.code == 5 and f"n1 does not reach n3: UDP port {PORT} of {address_of('n3')} does not answer" in blocked.err, blocked
