@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,7 @@ from osvc_ha.cluster.mesh import PORT, Mesh
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import Unreached
 from osvc_ha.node.alerts.sending import check_url
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ConfigError, NotConverged
 from osvc_ha.plugins.terminal import shape
 
 QUESTION = "Where should messages about failures go? An Apprise URL, such as ntfys://ntfy.sh/TOPIC. Enter for nowhere"
@@ -141,8 +141,12 @@ def _change_cluster(sessions: Sequence[Session], wish: Wish, urls: Sequence[str]
         urls = _ask_for_url()
     course = Course(visit, shape.progress())
     mesh = course.run()
-    lines = [*course.remarks, *(() if urls is None else _set_up_messages(urls, course.first)), *_describe_nodes(mesh)]
+    told, failures = ([], []) if urls is None else _set_up_messages(urls, course.first)
+    faults = [*course.faults, *failures]
+    lines = [*course.remarks, *told, *faults, _describe_cluster(mesh, bool(faults))]
     shape.show(form, {**document, "messages": lines}, lines)
+    if faults:
+        raise click.exceptions.Exit(NotConverged.exit_code)
 
 
 def _ask_for_url() -> tuple[str, ...]:
@@ -154,14 +158,14 @@ def _ask_for_url() -> tuple[str, ...]:
     return ()
 
 
-def _set_up_messages(urls: Sequence[str], first: Server) -> list[str]:
-    if not urls:
-        return [line for line in first.run("alerts").out.splitlines() if line.startswith("messages")]
-    done = first.run("alerts", "--to", "-", "--test", "--yes", given="\n".join(urls))
-    lines = [line for line in done.out.splitlines() if not line.startswith("pings")]
-    return [*lines, f"! {done.words}"] if done.code else lines
+def _set_up_messages(urls: Sequence[str], first: Server) -> tuple[list[str], list[str]]:
+    """Return where the messages go, and what has failed."""
+    done = first.run("alerts", *(("--to", "-", "--test", "--yes") if urls else ()), given="\n".join(urls))
+    lines = [line for line in done.out.splitlines() if line.startswith(("messages ", "test of "))]
+    return lines, [f"! {done.words}"] if done.code else []
 
 
-def _describe_nodes(mesh: Mesh) -> Iterator[str]:
+def _describe_cluster(mesh: Mesh, has_faults: bool) -> str:
     nodes = ", ".join(f"{name} ({member.address})" for name, member in sorted(mesh.members.items()))
-    yield f"the cluster is ready: {nodes}, connected by {mesh.vpn or f'WireGuard on UDP port {mesh.port}'}"
+    way = mesh.vpn or f"WireGuard on UDP port {mesh.port}"
+    return f"the cluster {'runs, with the faults above' if has_faults else 'is ready'}: {nodes}, connected by {way}"

@@ -37,6 +37,7 @@ PURE = sorted(
         PACKAGE / "admin/doctor" / "facts.py",
         PACKAGE / "admin/doctor" / "parsing.py",
     ]
+    + [PACKAGE / "admin/setup" / f"{name}.py" for name in ("survey", "software", "plan", "addresses", "newcomers")]
     + [*(PACKAGE / "admin/doctor" / "checks").glob("*.py")]
 )
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
@@ -10,6 +9,7 @@ from typing import NamedTuple
 
 from osvc_ha.admin.setup import mesh_steps, node_steps, proof, trust
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
+from osvc_ha.admin.setup.newcomers import list_missing
 from osvc_ha.admin.setup.plan import Plan, Wish, list_unnamed, make_plan
 from osvc_ha.admin.setup.servers import Server, survey_server
 from osvc_ha.admin.setup.sessions import HopSession, Session
@@ -19,7 +19,7 @@ from osvc_ha.cluster.mesh import Mesh, Stage
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import Unreached
-from osvc_ha.planner.errors import ApplyError, HaError, NotConverged
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, UnsafePlan
 
 # WireGuard repeats a lost handshake after 5 s.
 LINK_SECONDS = 12.0
@@ -40,7 +40,11 @@ def visit_servers(sessions: Sequence[Session], wish: Wish, seconds: float) -> Vi
     """Survey these servers, and through them the other nodes of their cluster. Nothing is changed."""
     surveys = of_each(survey_server, sessions)
     unnamed = list_unnamed(list(surveys.values()), wish)
-    through = next((session for session, survey in surveys.items() if survey.is_joined), sessions[0])
+    ways = [session for session, survey in surveys.items() if survey.is_joined and survey.name not in wish.leaving]
+    if unnamed and not ways:
+        raise ConfigError(
+            f"{' '.join(wish.leaving)}: leaves, and is the only way to the other nodes; run this on another one, or name that by --host"
+        )
     silent = {}
 
     def survey_node(hop: Session) -> Survey | None:
@@ -51,7 +55,7 @@ def visit_servers(sessions: Sequence[Session], wish: Wish, seconds: float) -> Vi
             return None
 
     named = {(survey.name, survey.machine_id) for survey in surveys.values()}
-    for hop, survey in of_each(survey_node, (HopSession(name, through) for name in unnamed)).items():
+    for hop, survey in of_each(survey_node, (HopSession(name, ways[0]) for name in unnamed)).items():
         # A server whose join was cut short is named, and in the cluster's config too.
         if survey and (survey.name, survey.machine_id) not in named:
             surveys[hop] = survey
@@ -72,7 +76,7 @@ def list_losses(visit: Visit) -> list[str]:
 
 
 class Course:
-    """Carries a plan out. say: shows progress. remarks: what a person has to know afterwards."""
+    """Carries a plan out. say: shows progress. remarks: what a person has to know afterwards. faults: what would spoil a failover."""
 
     def __init__(self, visit: Visit, say: Callable[[str], None]) -> None:
         self._visit = visit
@@ -86,11 +90,13 @@ class Course:
         self.first = visit.servers[plan.first.name]
         self._seconds = self.first.seconds
         self.remarks: list[str] = []
+        self.faults: list[str] = []
 
     def run(self) -> Mesh:
         """Do all steps, and return the mesh."""
         plan = self._plan
         self._provide_software()
+        self._refuse_other_agent()
         self._on_each(lambda server: server.ask(node_steps.start_services, self._seconds), self._list_joined())
         self.remarks += list_losses(self._visit)
         for name in plan.leaving.keys() - self._surveys.keys():
@@ -104,6 +110,7 @@ class Course:
         for name in plan.leaving.keys() & self._surveys.keys():
             mesh = self._retire_node(name, mesh)
         self._prove_agent()
+        self._examine_nodes()
         return mesh
 
     def _on_each[ResultT](self, step: Callable[[Server], ResultT], names: Iterable[str]) -> dict[str, ResultT]:
@@ -127,6 +134,14 @@ class Course:
             server.ask(node_steps.start_services, self._seconds)
             self._install(server)
         self._on_each(provide, (name for name in lacking if not self._surveys[name].is_joined))
+
+    def _refuse_other_agent(self) -> None:
+        """A release and a release candidate do not read each other's heartbeats."""
+        names = (self.first.name, *self._plan.joining) if self._plan.joining else ()
+        versions = self._on_each(lambda server: server.ask(proof.read_agent_version), names)
+        if len({"rc" in version for version in versions.values()}) > 1:
+            found = ", ".join(f"{name} has {version}" for name, version in versions.items())
+            raise UnsafePlan(f"the agents do not fit together: {found}; give them one version, and repeat this command")
 
     def _install(self, server: Server) -> None:
         done = server.run("install")
@@ -216,27 +231,28 @@ class Course:
         return [name for name in self._staying if self._servers[name].ask(node_steps.welcome_node, self._seconds)]
 
     def _fix_settings(self) -> None:
-        done = self.first.run("doctor", "--fix", "--yes", "--format", "json")
-        document = json.loads(done.out or "{}")
-        if "fixes" not in document:
-            raise ApplyError(f"{self.first.name}: osvc-ha doctor --fix: {document.get('error', {}).get('message') or done.words}")
-        self.remarks += [f"! {fix['node']}: {fix['check']}: {fix['error']}" for fix in document["fixes"] if fix["error"]]
+        fixes = self.first.read_document("fixes", "doctor", "--fix", "--yes")["fixes"]
+        self.remarks += [f"! {fix['node']}: {fix['check']}: {fix['error']}" for fix in fixes if fix["error"]]
+
+    def _examine_nodes(self) -> None:
+        for name, document in self._on_each(lambda server: server.read_document("checks", "doctor"), self._staying).items():
+            failed = (check for check in document["checks"] if check["verdict"] == "fail")
+            self.faults += [f"! {name}: {check['name']}: {check['found']}; run there: {check['fix']}" for check in failed]
 
     def _await_serving(self, newcomers: Sequence[str]) -> None:
         self._say(f"{', '.join(newcomers)}: getting the projects and their data")
-        reasons: list[str] = []
+        missing: list[str] = []
 
-        def is_serving() -> bool:
+        def has_everything() -> bool:
             self._on_each(lambda server: server.ask(node_steps.thaw_new_instances), newcomers)
-            done = self.first.run("status", "--format", "json")
-            document = json.loads(done.out or "{}")
-            reasons[:] = [f"{one['path'] or one['node']}: {one['why']}" for one in document.get("reasons", ())] or [done.words]
-            return not done.code
+            try:
+                missing[:] = list_missing(self.first.read_document("reasons", "status"), newcomers)
+            except ApplyError as error:
+                missing[:] = [str(error)]
+            return not missing
 
-        if not Host().wait(is_serving, self._seconds, STATUS_SECONDS):
-            raise NotConverged(
-                f"after {self._seconds:g} s: {'. '.join(reasons)}. The nodes go on; see `osvc-ha status`, and repeat this command"
-            )
+        if not Host().wait(has_everything, self._seconds, STATUS_SECONDS):
+            raise NotConverged(f"after {self._seconds:g} s: {'. '.join(missing)}. The nodes go on; see `osvc-ha status`, and repeat this")
 
     def _drop_node(self, name: str) -> None:
         self._say(f"{name}: leaving the cluster")

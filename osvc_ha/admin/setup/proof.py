@@ -38,6 +38,12 @@ STEP_SECONDS = 90.0
 
 
 @answerable
+def read_agent_version(host: Host) -> str:
+    """Return the version of this node's agent."""
+    return membership.read_version(host)
+
+
+@answerable
 def describe_agent(host: Host) -> str:
     """Return what a proof depends on here."""
     return f"agent {membership.read_version(host)}, osvc_ha {__version__}, machine {(host.read(Path('/etc/machine-id')) or '').strip()}"

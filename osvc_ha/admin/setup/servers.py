@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from importlib.resources import files
-from typing import Concatenate, cast, get_type_hints
+from typing import Any, Concatenate, cast, get_type_hints
 
 from osvc_ha.admin.setup.sessions import Session
 from osvc_ha.admin.setup.software import Needs
@@ -70,6 +71,16 @@ class Server:
     def run(self, *words: str, given: str = "") -> Completed:
         """Run a command of osvc-ha there."""
         return self.session.run([*IN_TURN, PROGRAM, *words], 3 * self.seconds, given.encode())
+
+    def read_document(self, key: str, *words: str) -> dict[str, Any]:
+        """Return the JSON of a command, whatever its exit code. ApplyError if it lacks this key."""
+        done = self.run(*words, "--format=json")
+        # A login may print before it.
+        _, brace, rest = f"\n{done.out}".partition("\n{\n")
+        document: dict[str, Any] = json.loads(brace + rest) if brace else {}
+        if key not in document:
+            raise ApplyError(f"{self.name}: osvc-ha {words[0]}: {document.get('error', {}).get('message') or done.words}")
+        return document
 
     def _send_wheel(self) -> str:
         name, content = build_wheel()

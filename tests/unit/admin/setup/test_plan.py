@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
+from osvc_ha.admin.setup.newcomers import list_missing
 from osvc_ha.admin.setup.plan import Wish, describe_plan, list_unnamed, make_plan
 from osvc_ha.admin.setup.software import PACKAGES, Needs, find_needs
 from osvc_ha.admin.setup.survey import Survey, parse_survey
@@ -161,3 +162,14 @@ def test_no_key_of_a_former_node_stays_and_each_of_a_person_does():
     before = f'{people}ssh-rsa OLD opensvc@c sshkey=opensvc 2026\nssh-rsa KEYA root@a\nfrom="10.213.0.9" ssh-ed25519 Z osvc_ha:z\n'
     after = render_authorized_keys(before, {"a": Login("10.213.0.1", 22, "ssh-rsa KEYA", ())}, ["c"])
     assert after == f'{people}from="10.213.0.1" ssh-rsa KEYA osvc_ha:a\n'
+
+
+def test_a_new_node_is_awaited_for_its_own_data_alone():
+    """A service that was lost with its node does not hold the command up."""
+    lost = {"path": "shop/svc/cron", "node": "", "why": "runs on no node"}
+    status = {"reasons": [lost], "stores": [], "services": {"db": {"scope": ["a", "b", "d"]}}, "states": {"db": "serving"}}
+    assert list_missing(status, ["d"]) == []
+    status["reasons"].append({"path": "shop/svc/web", "node": "a", "why": "the copy on d is not current."})
+    status["stores"].append({"service": "db", "in_sync": 2})
+    status["revisions"] = {"shop": {"left": ["d: it fetches images"]}}
+    assert [line.partition(":")[0] for line in list_missing(status, ["d"])] == ["shop/svc/web", "db", "shop"]
