@@ -95,6 +95,8 @@ def _list_peer_rules(node: NodeMesh, version: int) -> Iterator[str]:
     else:
         # A node's address may be its public one, to which the tunnel sends its own packets.
         yield f"pref {TO_PEERS} not iif lo ipproto 17 sport {node.mesh.port} lookup {TABLE}"
+        # A firewall that marks a packet has it routed again. The kernel then reads its ports only if a rule without `iif lo` needs them.
+        yield f"pref {TO_PEERS} ipproto 17 nop"
 
 
 def _list_outside_rules(node: NodeMesh, version: int) -> Iterator[str]:

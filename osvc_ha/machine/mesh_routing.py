@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 from osvc_ha.cluster.mesh import DEVICE, NodeMesh
@@ -18,6 +20,7 @@ FORMAT = Format(NodeMesh, 1)
 # What `ip` was last given, for each version of IP. It lists rules in words that differ between its releases.
 APPLIED = Path("/run/osvc_ha/mesh")
 CHAIN = "mesh"
+LOOSE = "2"
 # `ip` says the last after each of the others.
 HARMLESS = ("File exists", "No such file or directory", "No such process", "Cannot find device", "Command failed")
 
@@ -34,8 +37,19 @@ def enforce_routing(node: NodeMesh | None, closed: Sequence[Closed], host: Host)
         _run_batch([*_add_verb("add", wanted), *_add_verb("del", obsolete)], version, host)
         if wanted != applied:
             host.replace(file, "\n".join(wanted))
+    if node and not node.mesh.vpn:
+        _loosen_source_check(node)
     filters = {(version, "PREROUTING"): list_filters(node, version) if node else [] for version in chains.PROGRAMS}
     chains.write_chains({CHAIN: filters}, host)
+
+
+def _loosen_source_check(node: NodeMesh) -> None:
+    """Where the tunnel carries public addresses, a strict check drops a peer's ARP, and all traffic between two stages."""
+    is_carried = any(ip_address(member.address) not in ip_network(node.mesh.subnet) for member in node.mesh.members.values())
+    for interface in (DEVICE, *node.uplinks) if is_carried else ():
+        # At a boot, an interface may not exist yet.
+        with suppress(FileNotFoundError):
+            Path("/proc/sys/net/ipv4/conf", interface, "rp_filter").write_text(LOOSE)
 
 
 def _has_tunnel(host: Host) -> bool:

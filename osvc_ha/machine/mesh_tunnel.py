@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_network
 from pathlib import Path
 
 from osvc_ha.cluster.mesh import DEVICE, MTU, NodeMesh, render_hosts, render_tunnel
@@ -16,7 +15,6 @@ from osvc_ha.planner.errors import ApplyError
 
 KEY = Path("/etc/osvc_ha/mesh.key")
 HOSTS = Path("/etc/hosts")
-LOOSE = "2"
 
 
 def read_public_key(host: Host) -> str:
@@ -34,12 +32,6 @@ def start_tunnel(node: NodeMesh, host: Host) -> None:
         _make_device(host)
     _run_wg(["syncconf", DEVICE, "/dev/stdin"], host, render_tunnel(node, _read_private_key(host)))
     run_ip(host, f"address replace {node.address} dev {DEVICE}", f"link set {DEVICE} mtu {MTU} up")
-    # A strict check of the source would drop what takes another way than its answer: all traffic between two stages, and a peer's ARP.
-    is_carried = any(ip_address(member.address) not in ip_network(node.mesh.subnet) for member in node.mesh.members.values())
-    for interface in (DEVICE, *node.uplinks) if is_carried else ():
-        # At a boot, an uplink may not exist yet.
-        with suppress(FileNotFoundError):
-            Path("/proc/sys/net/ipv4/conf", interface, "rp_filter").write_text(LOOSE)
 
 
 def end_tunnel(node: NodeMesh, host: Host) -> None:

@@ -139,10 +139,10 @@ def existing():
 
 @pytest.mark.parametrize("kind", ["new", "existing"])
 def test_only_wireguard_crosses_the_wire_and_nothing_while_it_is_down(kind, request, tmp_path):
-    """Also with an MTU of 1400. The next start brings the traffic back."""
+    """Also with an MTU of 1400, and a firewall that marks what it sends. The next start brings the traffic back."""
     lab = request.getfixturevalue(kind)
     for name in NODES:
-        lab.sh(name, "ip link set eth0 mtu 1400")
+        lab.sh(name, "ip link set eth0 mtu 1400; iptables-legacy -t mangle -A OUTPUT -p udp -j MARK --set-mark 7")
     lab.start()
     lab.await_link("n1", "n2")
     capture = tmp_path / "wire"
