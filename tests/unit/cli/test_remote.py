@@ -97,7 +97,9 @@ def test_each_option_with_a_path_is_sent_or_refused():
         except remote_words.ConfigError:
             return True
         is_in_sent_directory = words[:2] == ["update", "--from"] or remote_words.is_import(words)
-        return bool(remote_words.list_sent_files(words)) or words[0] in remote_words.LOCAL or is_in_sent_directory
+        return (
+            bool(remote_words.list_sent_files(words)) or words[0] in (*remote_words.LOCAL, *remote_words.OF_SERVERS) or is_in_sent_directory
+        )
 
     assert [words for words in list_path_options(tree.group, []) if not is_known(words)] == []
 
