@@ -105,9 +105,9 @@ def _send_parcel(entries: Mapping[str, Path | Content], slip: Slip, node: Login)
         code = child.wait()
         output.seek(0)
         errors.seek(0)
-        line, is_whole, _ = output.read().decode(errors="replace").partition(f"\n{peers.MARK}")[2].partition("\n")
+        line = peers.find_answer(output.read().decode(errors="replace"))
         said = errors.read().decode(errors="replace").strip().rpartition("\n")[2]
-    if not is_whole:
+    if line is None:
         raise ApplyError(f"{node.node}: the files have not arrived, so the command was not run: {said or f'exit code {code}'}")
     return Path(peers.read_answer(line).value)
 

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from osvc_ha.planner.records import Format
+
 DEVICE = "osvc-ha"
 PORT = 1239
 # With WireGuard's headers, this fits every path of 1360 bytes.
@@ -69,6 +71,9 @@ class NodeMesh:
     def peers(self) -> dict[str, Member]:
         """The other nodes."""
         return {name: member for name, member in sorted(self.mesh.members.items()) if name != self.local}
+
+
+FORMAT = Format(NodeMesh, 1)
 
 
 def render_tunnel(node: NodeMesh, private_key: str) -> str:

@@ -19,7 +19,7 @@ from osvc_ha.machine import chains
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.records import DamagedRecord, Format
-lazy from osvc_ha.cluster.mesh import NodeMesh
+lazy from osvc_ha.cluster.mesh import FORMAT, NodeMesh
 lazy from osvc_ha.cluster.mesh_rules import Closed
 lazy from osvc_ha.machine import mesh_routing
 
@@ -79,14 +79,14 @@ def restore_rules(host: Host) -> None:
 def read_mesh(host: Host) -> NodeMesh | None:
     """Return this node's mesh; None without one."""
     text = host.read(MESH)
-    return None if text is None else mesh_routing.FORMAT.load(text, MESH)
+    return None if text is None else FORMAT.load(text, MESH)
 
 
 def store_mesh(node: NodeMesh | None, host: Host) -> None:
     """Replace this node's mesh, which the next change of the rules follows. None ends the mesh's rules at once."""
     with host.lock(LOCK, SECONDS):
         if node:
-            host.replace(MESH, mesh_routing.FORMAT.dump(node), 0o644)
+            host.replace(MESH, FORMAT.dump(node), 0o644)
         else:
             host.remove(MESH)
             mesh_routing.enforce_routing(None, (), host)

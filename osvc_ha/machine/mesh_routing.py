@@ -14,9 +14,7 @@ from osvc_ha.machine import chains
 from osvc_ha.machine.interfaces import read_interface
 from osvc_ha.machine.routes import SECONDS
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.records import Format
 
-FORMAT = Format(NodeMesh, 1)
 # What `ip` was last given, for each version of IP. It lists rules in words that differ between its releases.
 APPLIED = Path("/run/osvc_ha/mesh")
 CHAIN = "mesh"

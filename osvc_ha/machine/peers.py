@@ -129,8 +129,8 @@ class Peer:
             raise Overdue(self.seconds) from error
         except ApplyError as error:
             raise Unreached(str(error)) from error
-        line, is_whole, _ = done.out.partition(f"\n{MARK}")[2].partition("\n")
-        if not is_whole:
+        line = find_answer(done.out)
+        if line is None:
             raise self.explain_silence(done.code, done.err)
         return read_answer(line)
 
@@ -222,6 +222,12 @@ def write_request(function: Callable[..., Any], arguments: Sequence[object], nam
     """Return the line that asks for a call."""
     names = list(inspect.signature(function).parameters)[1:]
     return _encode(_Request(function.__module__, function.__name__, {**dict(zip(names, arguments)), **named}, stays)) + "\n"
+
+
+def find_answer(printed: str) -> str | None:
+    """Return what follows MARK in a program's output; None unless that line is whole."""
+    line, is_whole, _ = printed.partition(f"\n{MARK}")[2].partition("\n")
+    return line if is_whole else None
 
 
 def read_answer(text: str) -> Answer:

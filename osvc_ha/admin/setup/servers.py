@@ -62,9 +62,9 @@ class Server:
         request = peers.write_request(function, arguments, named)
         # Each of a step's own waits has the time limit, and its error says more than our silence would.
         done = self.session.run([*IN_TURN, PROGRAM, peers.COMMAND], 3 * self.seconds, request.encode())
-        line, is_whole, _ = done.out.partition(f"\n{peers.MARK}")[2].partition("\n")
+        line = peers.find_answer(done.out)
         with peers.naming_node(self.name):
-            if not is_whole:
+            if line is None:
                 raise ApplyError(f"osvc-ha has ended without an answer: {done.err.strip().rpartition('\n')[2]}; repeat this command")
             return cast(ResultT, peers.convert_value(peers.read_answer(line).value, get_type_hints(function)["return"]))
 

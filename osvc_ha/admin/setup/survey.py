@@ -6,9 +6,8 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from osvc_ha.cluster.mesh import Mesh, NodeMesh
+from osvc_ha.cluster.mesh import FORMAT, Mesh
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.records import Format
 
 SECTION = re.compile(r"^@@(\w+)$", re.MULTILINE)
 # A line of `ss`. A socket of the kernel has no program.
@@ -75,6 +74,6 @@ def parse_survey(destination: str, text: str) -> Survey:
         cluster_id=read("cluster_id"),
         members=tuple(read("members").split()),
         has_services=bool(read("services")),
-        mesh=Format(NodeMesh, 1).load(read("mesh"), f"{destination}: /etc/osvc_ha/mesh.json").mesh if read("mesh") else None,
+        mesh=FORMAT.load(read("mesh"), f"{destination}: /etc/osvc_ha/mesh.json").mesh if read("mesh") else None,
         listeners={f"{protocol}/{port}": program for protocol, port, program in LISTENER.findall(read("listeners"))},
     )

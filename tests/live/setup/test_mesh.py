@@ -12,10 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.cluster.mesh import PORT, Member, Mesh, NodeMesh, Stage
+from osvc_ha.cluster.mesh import FORMAT, PORT, Member, Mesh, NodeMesh, Stage
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.machine.mesh_routing import FORMAT
 from tests.support.nodes import namespaces
 from tests.support.nodes.namespaces import NETWORK, OUTSIDER, address_of
 
