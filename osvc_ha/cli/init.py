@@ -12,6 +12,7 @@ from typing import Any
 import click
 
 from osvc_ha.admin.setup.course import Course, list_losses, visit_servers
+from osvc_ha.admin.setup.domains import Domain, read_domain
 from osvc_ha.admin.setup.plan import Wish, describe_plan
 from osvc_ha.admin.setup.servers import Server
 from osvc_ha.admin.setup.sessions import LocalSession, Person, Session, open_session
@@ -36,6 +37,9 @@ def take_usual_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @click.command()
 @click.argument("servers", metavar="[USER@]HOST[:PORT]...", nargs=-1)
 @click.option("--messages-to", metavar="FILE", help="Send messages to the Apprise URLs in this file. Default: ask, on a terminal.")
+@click.option("--domain", help="Lead the projects' names in this DNS zone to the nodes that serve.")
+@click.option("--dns-key", metavar="FILE", help="Has Cloudflare's API token for it, or the TSIG key of --dns-server. Default: ask.")
+@click.option("--dns-server", metavar="HOST[:PORT]", help="Your own Knot, BIND or PowerDNS, in place of Cloudflare.")
 @click.option("--port", type=click.IntRange(1, 65535), help=f"The mesh's UDP port. Default: {PORT}.")
 @click.option("--vpn", metavar="INTERFACE", help="Use your own VPN, such as tailscale0, in place of the mesh.")
 @take_usual_options
@@ -45,7 +49,7 @@ def init(hosts: Sequence[str], /, servers: Sequence[str], messages_to: str | Non
 
     \b
     osvc-ha init root@a root@b root@c
-    osvc-ha init root@a root@b root@c --yes
+    osvc-ha init root@a root@b root@c --domain example.com --yes
 
     It installs the agent, osvc_ha and Docker, connects the servers by WireGuard, and moves a small service between them as a proof.
     Containers that run there keep running. Repeat it to repair the cluster, or to give it this machine's version of osvc_ha.
@@ -53,8 +57,9 @@ def init(hosts: Sequence[str], /, servers: Sequence[str], messages_to: str | Non
     if port and vpn:
         raise ConfigError("--port is the mesh's, and --vpn takes the mesh's place; give one of them")
     urls = read_urls("--messages-to", messages_to, Host()) if messages_to else ()
+    domain = read_domain(usual.pop("domain"), usual.pop("dns_server"), usual.pop("dns_key"), _find_person(), usual["yes"])
     sessions = [open_session(server, _find_person()) for server in dict.fromkeys(servers)] or _reach_cluster(hosts)
-    _change_cluster(sessions, Wish(find_version(), port=port, vpn=vpn), urls, **usual)
+    _change_cluster(sessions, Wish(find_version(), port=port, vpn=vpn), urls, domain=domain, **usual)
 
 
 @click.command("add-node")
@@ -122,13 +127,17 @@ def _reach_cluster(hosts: Sequence[str]) -> list[Session]:
     return sessions
 
 
-def _change_cluster(sessions: Sequence[Session], wish: Wish, urls: Sequence[str] | None, yes: bool, seconds: int, form: str) -> None:
+def _change_cluster(
+    sessions: Sequence[Session], wish: Wish, urls: Sequence[str] | None, yes: bool, seconds: int, form: str, domain: Domain | None = None
+) -> None:
     """urls: of the messages; None for a command that does not ask for them."""
     # Each step may be cut short, and threads that wait for a server would outlast an exception.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     visit = visit_servers(sessions, wish, seconds)
     plan = visit.plan
     changes = describe_plan(plan)
+    if domain:
+        changes.append(f"the projects' names in {domain.name} follow the nodes, by {domain.server or 'Cloudflare'}")
     document = {"nodes": list(plan.staying), "changes": changes, "done": yes}
     if not yes:
         losses = list_losses(visit) if plan.first.version == wish.version else []
@@ -142,6 +151,8 @@ def _change_cluster(sessions: Sequence[Session], wish: Wish, urls: Sequence[str]
     course = Course(visit, shape.progress())
     mesh = course.run()
     told, failures = ([], []) if urls is None else _set_up_messages(urls, course.first)
+    if domain:
+        course.set_up_domain(domain)
     faults = [*course.faults, *failures]
     lines = [*course.remarks, *told, *faults, _describe_cluster(mesh, bool(faults))]
     shape.show(form, {**document, "messages": lines}, lines)

@@ -75,9 +75,14 @@ def _is_being_imported(path: str, cluster: Cluster) -> bool:
     return bool(paths) and not any(DIGEST in cluster.objects[one].env for one in paths & cluster.objects.keys())
 
 
+def map_domains(cluster: Cluster) -> dict[str, str]:
+    """Map each domain that the cluster writes to its DNS service."""
+    return {domain.strip(".").lower(): path for path, one in cluster.objects.items() for domain in values_of(one, "dns", "domain")}
+
+
 def find_writer(name: str, cluster: Cluster) -> str | None:
     """Return the DNS service whose domain has a name."""
-    domains = {domain.strip(".").lower(): path for path, one in cluster.objects.items() for domain in values_of(one, "dns", "domain")}
+    domains = map_domains(cluster)
     return next((domains[domain] for domain in sorted(domains, key=len, reverse=True) if f".{name}".endswith(f".{domain}")), None)
 
 
@@ -125,4 +130,4 @@ def describe_names(names: Sequence[str], cluster: Cluster) -> Iterator[str]:
         if writer := find_writer(name, cluster):
             yield f"{name}: {writer} leads it to the nodes that serve, and takes over a record that leads to one of them"
         else:
-            yield f"! {name}: no DNS service has its domain; {spell_remedy(name, cluster)}"
+            yield f"! {name}: no DNS service has its domain; run `osvc-ha init --domain DOMAIN`, or {spell_remedy(name, cluster)}"

@@ -7,7 +7,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from osvc_ha.admin.setup import mesh_steps, node_steps, proof, trust
+from osvc_ha.admin.setup import domains, mesh_steps, node_steps, proof, trust
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
 from osvc_ha.admin.setup.newcomers import list_missing
 from osvc_ha.admin.setup.plan import Plan, Wish, list_unnamed, make_plan
@@ -112,6 +112,18 @@ class Course:
         self._prove_agent()
         self._examine_nodes()
         return mesh
+
+    def set_up_domain(self, domain: domains.Domain) -> None:
+        """Make the service that writes its names, or give that a new key. A key that does not work replaces none."""
+        self._say(f"{domain.name}: trying the key, and starting the service that writes its names")
+        try:
+            self.first.ask(domains.try_key, domain)
+        except HaError as error:
+            self.faults.append(f"! {domain.name}: its names do not follow the nodes by this key: {error}")
+            return
+        self._on_each(lambda server: server.ask(domains.store_key, domain), self._staying)
+        self.first.ask(domains.create_writer, domain, self._seconds)
+        self.remarks.append(f"{domain.path} leads the projects' names in {domain.name} to the nodes that serve")
 
     def _on_each[ResultT](self, step: Callable[[Server], ResultT], names: Iterable[str]) -> dict[str, ResultT]:
         return of_each(lambda name: step(self._servers[name]), names)

@@ -5,14 +5,13 @@ import shlex
 import shutil
 import subprocess
 import time
-from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
 from osvc_ha.cluster.mesh import PORT
 from tests.soak.client import Client
-from tests.support.clusters.bare_lab import NODES, name_logins
+from tests.support.clusters.bare_lab import APT, NODES, name_logins
 from tests.support.nodes.namespaces import NETWORK, OUTSIDER, address_of
 from tests.support.nodes.package_hosts import start_thread
 from tests.support.sites import tally_site
@@ -20,7 +19,6 @@ from tests.support.sites import tally_site
 pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(2400)]
 SYSTEM = "13"
 INIT = f"osvc-ha init {name_logins(*NODES)}"
-APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends"
 SSH = 22
 HOLD_APT = (
     "import fcntl, time; fcntl.lockf(lock := open('/var/lib/dpkg/lock-frontend', 'w'), fcntl.LOCK_EX); print(flush=True); time.sleep(999)"
@@ -32,11 +30,6 @@ class Inbox(BaseHTTPRequestHandler):
         self.server.messages.append(self.rfile.read(int(self.headers["Content-Length"])))
         self.send_response(200)
         self.end_headers()
-
-
-def go_outside(lab, function, *arguments):
-    with ThreadPoolExecutor(1, initializer=lab.machines.join_network) as outside:
-        return outside.submit(function, *arguments).result()
 
 
 def scan_ports(lab, node, ports):
@@ -53,7 +46,7 @@ def scan_ports(lab, node, ports):
     async def scan():
         return [port for port, found in zip(ports, await asyncio.gather(*map(is_open, ports))) if found]
 
-    return go_outside(lab, asyncio.run, scan())
+    return lab.go_outside(asyncio.run, scan())
 
 
 def list_listening(lab, node):
@@ -62,7 +55,7 @@ def list_listening(lab, node):
 
 
 def start_client(lab, tmp_path, nodes):
-    return go_outside(lab, Client, tmp_path / "client.log", nodes)
+    return lab.go_outside(Client, tmp_path / "client.log", nodes)
 
 
 def test_init_outlasts_each_obstacle_and_each_kill(servers):
@@ -86,7 +79,7 @@ def test_init_outlasts_each_obstacle_and_each_kill(servers):
         lab.shell(node, "ip rule del pref 10")
     for step in ("starting the cluster", "n2: joining", "n3: joining", "checking the settings", "proof"):
         lab.kill_at(f"{INIT} --yes", step, seconds=1.5)
-    inbox = go_outside(lab, HTTPServer, (OUTSIDER, 8025), Inbox)
+    inbox = lab.go_outside(HTTPServer, (OUTSIDER, 8025), Inbox)
     inbox.messages = []
     start_thread(inbox.serve_forever)
     printed = lab.run_on_laptop(f"echo json://{OUTSIDER}:8025/ >~/urls; {INIT} --yes --messages-to ~/urls")
@@ -121,7 +114,7 @@ def test_only_wireguard_passes_between_the_nodes(servers, tmp_path):
             lab.await_serving()
             lab.cut_power("n1")
             lab.wait("the failover", lambda: "n1" not in lab.cluster("n2").alive() and client.is_served())
-            assert go_outside(lab, client.count_new_losses)["postgres"] == 0
+            assert lab.go_outside(client.count_new_losses)["postgres"] == 0
             client.stop()
         finally:
             dump.terminate()
@@ -143,7 +136,7 @@ def test_a_dead_node_is_replaced_under_a_writing_client(servers, tmp_path):
     began = time.monotonic()
     lab.run_on_laptop(f"osvc-ha --host {name_logins('n2')} replace-node n1 {name_logins('n4')} --yes")
     print("gaps:", [round(end - start, 1) for start, end in client.list_gaps(began)])
-    assert go_outside(lab, client.count_new_losses) == {"postgres": 0, "redis": 0, "folder": 0}
+    assert lab.go_outside(client.count_new_losses) == {"postgres": 0, "redis": 0, "folder": 0}
     client.stop()
     code, status = lab.status("n4")
     assert code == 0 and sorted(status["nodes"]) == ["n2", "n3", "n4"] and {store["in_sync"] for store in status["stores"]} == {3}
@@ -175,7 +168,7 @@ def test_a_living_node_hands_over_to_its_successor(servers, tmp_path):
     print(done.err, done.out)
     assert done.code == 0
     lab.wait("writes", client.is_served)
-    assert go_outside(lab, client.count_new_losses) == {"postgres": 0, "redis": 0, "folder": 0}
+    assert lab.go_outside(client.count_new_losses) == {"postgres": 0, "redis": 0, "folder": 0}
     client.stop()
     lab.await_serving("n5")
     assert sorted(lab.status("n5")[1]["nodes"]) == ["n3", "n4", "n5"]

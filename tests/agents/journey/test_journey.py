@@ -1,11 +1,13 @@
-"""Gitea runs under Compose, goes through docs/start.md and docs/compose.md, and outlives each node. So does WordPress.
+"""Gitea runs under Compose, goes through docs/servers.md and docs/compose.md, and outlives each node. So does WordPress.
 
+Agent 2.1 has no `init`, and follows docs/start.md. It has no DNS service here.
 Each test begins where the last has ended. The seconds are printed beside their limits, and are not asserted.
 """
 
 import json
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import time
@@ -15,9 +17,10 @@ import pytest
 
 from tests.support.calls.pasted import NODES
 from tests.support.clusters.boot_lab import BEYOND, BootLab
+from tests.support.nodes.namespaces import NETWORK
 from tests.support.sites import wordpress_site
-from tests.support.sites.gitea_site import HOME
-from tests.support.sites.journey import MOVE, PREPARE, TRIAL, attempt, await_copies, begin, damaged, tell, why_not
+from tests.support.sites.gitea_site import FILES, HOME, NAME
+from tests.support.sites.journey import MOVE, PREPARE, TRIAL, attempt, await_copies, begin, begin_with_init, damaged, make_bare_lab, tell, why_not
 
 pytestmark = pytest.mark.timeout(1500)
 GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"
@@ -88,7 +91,14 @@ while True:
 def lab(agent, bench):
     if why := why_not():
         pytest.skip(why)
-    return bench.take(f"journey {agent.version}", lambda: BootLab(agent, "13"), begin)
+    if agent.version == "3":
+        return bench.take("journey 3", lambda: make_bare_lab(agent), begin_with_init)
+    return bench.take("journey 2.1", lambda: BootLab(agent, "13"), begin)
+
+
+def await_name(lab, *nodes):
+    if lab.agent.version == "3":
+        lab.await_name(NAME, *nodes)
 
 
 def without_rsync(lab, node):
@@ -202,7 +212,8 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and "none of 8 services would stop" in done.out
+    assert done.code == 0 and re.search("none of [89] services would stop", done.out)
+    await_name(lab, *NODES)
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
@@ -234,6 +245,7 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     lab.missed(lost)
     lab.wait("both nodes", lambda: all(map(lab.user.is_served, living)))
     lab.user.assert_reads_all(*living)
+    await_name(lab, *living)
     if lost == home:
         tell(f"{lost} ran Gitea: away for {away:.1f} s; the limit is {15 + lab.own_start:.1f} s")
         tell(f"the audit has predicted {predicted} s, and it took {away - lab.own_start:.1f} s without Gitea's own start")
@@ -252,6 +264,22 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     lab.user.assert_reads_all(*NODES)
     assert not lab.shell(lost, OLD)
     assert_ssh_only_by_the_listener(lab, witness)
+    await_name(lab, *NODES)
+
+
+@pytest.mark.only_on("3")
+def test_a_new_server_with_the_name_of_a_dead_node_gets_the_certificate_and_the_record(lab):
+    """It has another address. Gitea then runs there, with its repositories."""
+    lab.cut_power("n3")
+    lab.missed("n3")
+    lab.rent_anew("n3", f"{NETWORK}.33")
+    lab.run_on_laptop(f"osvc-ha --host root@{lab.machines.addresses['n2']} replace-node n3 root@{NETWORK}.33 --yes")
+    lab.user.assert_reads_all(*NODES)
+    await_name(lab, *NODES)
+    assert lab.shell("n3", "cat /etc/osvc_ha/credentials/dns.*") == (lab.home / "tsig").read_text()
+    lab.shell("n1", f"om {GITEA} switch --to n3 --wait")
+    lab.await_serving()
+    lab.user.assert_reads_all(*NODES)
 
 
 def change_image(lab, script):
@@ -286,7 +314,7 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
-    assert "none of 12 services would stop" in done.out
+    assert "none of 13 services would stop" in done.out
     lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
@@ -309,7 +337,8 @@ def await_counts_above(lab, before):
 @pytest.mark.only_on("3")
 def test_stores_with_and_without_a_password_serve_only_their_project(lab):
     """MongoDB and PostgreSQL ask for none, and Redis' is built into the client. They go on counting after the import and a switchover."""
-    lab.shell("n1", "mkdir /root/stores")
+    shutil.copytree(FILES, lab.file("n1", "/root/images"))
+    lab.shell("n1", "/root/images/make-client-images && mkdir /root/stores")
     lab.file("n1", "/root/stores/compose.yaml").write_text(STORES)
     lab.file("n1", "/root/stores/count.py").write_text(COUNT)
     lab.shell("n1", "cd /root/stores; docker compose up --detach")

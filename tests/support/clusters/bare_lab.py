@@ -7,12 +7,14 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from osvc_ha.host import Completed, Host
 from tests.support.clusters.agent_lab import Agent, Blueprint
 from tests.support.clusters.boot_lab import PATIENCE, UNIT_3, BootLab
+from tests.support.dns.outside_knot import outside_knot
 from tests.support.nodes import boot_image
 from tests.support.nodes.booting import BootingMachines
 from tests.support.nodes.namespaces import OUTSIDER, PATH, Contents, address_of
@@ -21,6 +23,7 @@ from tests.support.nodes.package_hosts import AUTHORITIES, HOSTS, PackageHosts
 NODES = ("n1", "n2", "n3")
 SPARES = ("n4", "n5")
 INIT_SECONDS = 1800
+APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends"
 SSH = '#!/bin/sh\nexec /usr/bin/ssh -F none -i ~/.ssh/id_ed25519 -o UserKnownHostsFile="$HOME/.ssh/known_hosts" "$@"\n'
 
 
@@ -41,12 +44,17 @@ class BareMachines(BootingMachines):
 
 
 class BareLab(BootLab):
-    """n1, n2 and n3 run. n4 and n5 have no power yet. systems: those of boot_image.BARE, for the nodes in turn."""
+    """n1, n2 and n3 run. n4 and n5 have no power yet. systems: those of boot_image.BARE, for the nodes in turn.
 
-    def __init__(self, agent: Agent, systems: str = "13") -> None:
+    mounts: a place on each node -> the folder of this machine from which a test makes an image there.
+    """
+
+    def __init__(self, agent: Agent, systems: str = "13", mounts: Mapping[str, str] | None = None) -> None:
+        self._mounts = dict(mounts or {})
         self._begin(agent, NODES)
         self._release = None
         self.power_cuts = []
+        self._outsiders = ExitStack()
         named = systems.split(",")
         self.machines = BareMachines(
             {name: boot_image.make_bare(named[place % len(named)]) for place, name in enumerate((*NODES, *SPARES))}
@@ -67,6 +75,7 @@ class BareLab(BootLab):
             self.unpack(name)
 
     def close(self) -> None:
+        self._outsiders.close()
         super().close()
         self._hosts.close()
         shutil.rmtree(self.home)
@@ -76,19 +85,47 @@ class BareLab(BootLab):
         files = {
             "/etc/hostname": f"{host_name or name}\n",
             "/etc/hosts": f"127.0.0.1 localhost\n127.0.1.1 {host_name or name}\n{HOSTS}",
+            "/etc/resolv.conf": f"nameserver {OUTSIDER}\n",
             "/root/.ssh/authorized_keys": (self.home / ".ssh/id_ed25519.pub").read_text(),
             str(AUTHORITIES): self._hosts.authorities,
             "/usr/local/share/ca-certificates/lab.crt": self._hosts.authorities,
         }
-        self.machines.boot(name, Contents(files=files), plugged)
+        self.machines.boot(name, Contents(self._mounts, files), plugged)
 
     def unpack(self, name: str, host_name: str = "") -> None:
         """Rent a new server, and log in to it once."""
         self.boot(name, host_name=host_name)
         self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
         known = self.home / ".ssh/known_hosts"
-        others = [line for line in (known.read_text() if known.exists() else "").splitlines(True) if line.split()[0] != address_of(name)]
-        known.write_text("".join(others) + f"{address_of(name)} {self.shell(name, 'cat /etc/ssh/ssh_host_ed25519_key.pub')}")
+        address = self.machines.addresses[name]
+        others = [line for line in (known.read_text() if known.exists() else "").splitlines(True) if not line.startswith(f"{address} ")]
+        known.write_text("".join(others) + f"{address} {self.shell(name, 'cat /etc/ssh/ssh_host_ed25519_key.pub')}")
+
+    def rent_anew(self, name: str, address: str) -> None:
+        """Give up a server that is off. Another one gets its host name."""
+        (self.machines.directory / name).unlink()
+        self.machines.addresses[name] = address
+        self.unpack(name)
+
+    def install_own(self, name: str, *packages: str) -> None:
+        """Install what a server's owner uses there."""
+        self.shell(name, f"{APT} update && {APT} install {' '.join(packages)}")
+
+    def serve_domain(self, zone: str, records: str = "") -> str:
+        """Start the nodes' DNS server, which becomes ``dns``. Return the options with which `init` writes there."""
+        self.dns, key = self._outsiders.enter_context(outside_knot(self.machines, 53, zone, records))
+        (self.home / "tsig").write_text(key)
+        return f"--domain {zone} --dns-server {OUTSIDER} --dns-key ~/tsig"
+
+    def await_name(self, name: str, *nodes: str) -> None:
+        """Wait until a name leads to these nodes, and to no others."""
+        addresses = sorted(self.machines.addresses[node] for node in nodes)
+        self.wait(f"{name} leads to {addresses}", lambda: self.dns.ask(name, "A") == addresses)
+
+    def go_outside(self, function, *arguments):
+        """Call a function in the network of the laptop."""
+        with ThreadPoolExecutor(1, initializer=self.machines.join_network) as outside:
+            return outside.submit(function, *arguments).result()
 
     def type_on_laptop(self, line: str, seconds: float = INIT_SECONDS) -> Completed:
         """Run a shell line there."""

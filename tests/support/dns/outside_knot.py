@@ -41,14 +41,14 @@ class OutsideKnot(DnsServer):
         return super()._knot().replace("any: info\n", "any: info\n    zone: debug\n")
 
     def _answers(self) -> bool:
-        return any(len(line.split()) == 7 for line in self.ask(ZONE, "SOA"))
+        return any(len(line.split()) == 7 for line in self.ask(self.zones[0], "SOA"))
 
 
 @contextlib.contextmanager
-def outside_knot(machines: Machines, port: int) -> Iterator[tuple[OutsideKnot, str]]:
+def outside_knot(machines: Machines, port: int, zone: str = ZONE, extra: str = "") -> Iterator[tuple[OutsideKnot, str]]:
     """With a zone and one key; that is the text of a tsig_key_file."""
     algorithm, secret = fresh_key()
     with OutsideRun(machines) as run:
-        server = OutsideKnot("knot", run, port, OUTSIDER, keys={KEY: (algorithm, secret)}, machines=machines)
+        server = OutsideKnot("knot", run, port, OUTSIDER, extra, zones=(zone,), keys={KEY: (algorithm, secret)}, machines=machines)
         server.start()
         yield server, f"{algorithm}:{KEY}:{secret}\n"

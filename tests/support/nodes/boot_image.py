@@ -12,6 +12,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from tests.support.calls.pasted import PAGE, packages_in
@@ -21,6 +22,7 @@ TREE = Path(__file__).resolve().parents[3]
 SUITES = {"12": "bookworm", "13": "trixie"}
 # For `osvc-ha init`: the words after mmdebstrap's options.
 BARE = {"12": ["bookworm"], "13": ["trixie"], "24.04": ["--components=main,universe", "noble"]}
+UBUNTUS_KEYS = "https://archive.ubuntu.com/ubuntu/pool/main/u/ubuntu-keyring/ubuntu-keyring_2023.11.28.1_all.deb"
 # What a rented server has.
 SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server curl"
 # The page names setuptools in its text, and the releases need python3-venv.
@@ -104,6 +106,17 @@ def image(debian: str) -> Path:
     return done
 
 
+def _fetch_keyring(system: str) -> list[str]:
+    """Return mmdebstrap's option for Ubuntu's keys, of which Debian 12 has no package."""
+    if system in SUITES:
+        return []
+    folder = Path(tempfile.mkdtemp(prefix="osvc_ha-keyring-"))
+    folder.chmod(0o755)
+    subprocess.run(["curl", "--fail", "--silent", "--show-error", "--output", folder / "keys.deb", UBUNTUS_KEYS], check=True)
+    subprocess.run(["dpkg-deb", "--extract", folder / "keys.deb", folder], check=True)
+    return [f"--keyring={folder}/usr/share/keyrings/ubuntu-archive-keyring.gpg"]
+
+
 def make_bare(system: str) -> Path:
     """Return the image of a server as its provider hands it over. system: a key of BARE."""
     done = TREE / "build" / "images" / f"bare-{system}"
@@ -112,9 +125,8 @@ def make_bare(system: str) -> Path:
         shutil.rmtree(part, ignore_errors=True)
         part.mkdir(parents=True)
         packages = SYSTEM.replace("curl", "sudo")
-        subprocess.run(
-            ["unshare", "--mount", "mmdebstrap", "--quiet", "--variant=minbase", f"--include={packages}", *BARE[system], part], check=True
-        )
+        options = ["--quiet", "--variant=minbase", f"--include={packages}", *_fetch_keyring(system)]
+        subprocess.run(["unshare", "--mount", "mmdebstrap", *options, *BARE[system], part], check=True)
         for key in part.glob("etc/ssh/ssh_host_*"):
             key.unlink()
         (part / "etc/machine-id").write_text("")

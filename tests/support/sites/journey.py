@@ -4,14 +4,17 @@ import json
 import os
 import time
 from contextlib import contextmanager
+from pathlib import Path
 
-from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from tests.support.calls.pasted import NODES, blocks, lines
+from tests.support.clusters.bare_lab import BareLab, name_logins
 from tests.support.nodes import boot_image
 from tests.support.sites import gitea_site
-from tests.support.sites.gitea_site import HOME
+from tests.support.sites.gitea_site import HOME, NAME
 
 *PREPARE, TRIAL, MOVE = lines("compose", "Step by step")
+STARTS = "docker inspect --format {{.State.StartedAt}} $(docker ps --quiet)"
 
 
 def why_not():
@@ -37,6 +40,30 @@ def begin(lab):
     lab.start()
     lab.paste(blocks(lab.agent.version), "4. For a Compose project")
     lab.user = gitea_site.set_up(lab, "n1")
+    prepare_import(lab)
+
+
+def make_bare_lab(agent):
+    return BareLab(agent, "13", {"/opt/mongodb": str(Path(find_mongod()).resolve().parents[1])})
+
+
+def begin_with_init(lab):
+    """n1 serves Gitea already, and has its name. `init` must not disturb it."""
+    lab.start()
+    lab.install_own("n1", "docker.io docker-cli docker-compose apparmor iptables git curl postgresql-17 redis-server busybox-static")
+    lab.install_own("n2", "busybox-static")
+    lab.user = gitea_site.set_up(lab, "n1")
+    label, _, zone = NAME.partition(".")
+    domain = lab.serve_domain(zone, f"{label} A {lab.machines.addresses['n1']}\n")
+    before = lab.shell("n1", STARTS)
+    with lab.user.watching("n1") as gaps:
+        lab.run_on_laptop(f"osvc-ha init {name_logins(*NODES)} {domain} --yes")
+    tell(f"during init Gitea was away for {sum(end - start for start, end in gaps):.1f} s")
+    assert lab.shell("n1", STARTS) == before
+    prepare_import(lab)
+
+
+def prepare_import(lab):
     for node in NODES:
         lab.shell(node, "dpkg --purge $(dpkg-query -Wf '${Package} ' 'postgresql*' 'redis*') && ! command -v psql redis-server")
     measure_own_times(lab)
