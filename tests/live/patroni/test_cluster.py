@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -182,3 +183,21 @@ def test_a_new_password_fails_no_commit_and_outlives_a_move(lab):
     lab.stop(leader)
     lab.start(leader)
     assert lab.await_master() == replica
+
+
+def test_the_leader_of_three_commits_nothing_alone(lab):
+    """Its status says why. The commit that has waited is confirmed when one replica is back."""
+    leader, *replicas = lab.begin(*lab.nodes)
+    lab.await_complete()
+    lab.must(leader, "apply patroni follow")
+    for replica in replicas:
+        lab.stop(replica)
+    wait_until("the replicas' keys are gone", lambda: not any(node in lab.patronictl(leader, "list") for node in replicas), 60)
+    with ThreadPoolExecutor(1) as client:
+        commit = client.submit(lab.sql, leader, "CREATE TABLE waited AS SELECT 7")
+        lab.await_sql(leader, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'", "1")
+        lab.await_said(leader, "commits wait, because no replica confirms them")
+        assert not commit.done()
+        lab.start(replicas[0])
+        commit.result()
+    lab.await_sql(replicas[0], "TABLE waited", "7")

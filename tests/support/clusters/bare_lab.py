@@ -54,6 +54,7 @@ class BareLab(BootLab):
         self._begin(agent, NODES)
         self._release = None
         self.power_cuts = []
+        self._printed = ""
         self._outsiders = ExitStack()
         named = systems.split(",")
         self.machines = BareMachines(

@@ -39,6 +39,9 @@ def _of_cluster(actual: Actual, desired: Desired) -> Iterator[str]:
             yield f"{node} does not answer on port {config.rest_port}, which elections and listeners need; check Patroni and the firewall"
     if stored.leader == desired.local and len(desired.scope) > 1 and not heirs(actual):
         yield "no replica can take over"
+    here = actual.answers.get(desired.local)
+    if stored.is_strict and here and here.primary and not here.streaming:
+        yield "commits wait, because no replica confirms them; start another member, or set env.synchronous=false and risk their loss"
     if stored.is_begun and not config.synchronous:
         yield "synchronous=false, so a failover can lose acknowledged commits"
     exposed = sorted({path for path, _ in in_document(stored.document(CONFIG)) if not path.startswith(f"{OURS}.")})

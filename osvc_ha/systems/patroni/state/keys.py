@@ -114,6 +114,11 @@ class Stored:
         return bool(self.document(CONFIG).get("synchronous_mode")) and not self.document(CONFIG).get("standby_cluster")
 
     @property
+    def is_strict(self) -> bool:
+        """Do commits wait for a replica also while there is none?"""
+        return self.is_synchronous and bool(self.document(CONFIG).get("synchronous_mode_strict"))
+
+    @property
     def positions(self) -> dict[str, Position]:
         """What each node has said of its data."""
         return {node: Position(**reported) for node, reported in self._below(HAS).items() if set(reported) == set(Position._fields)}

@@ -232,6 +232,9 @@ def dynamic(actual: Actual, desired: Desired) -> Document:
         "member_slots_ttl": config.grace,
         "postgresql": {"use_pg_rewind": True, "parameters": parameters},
     }
+    # Two members would stop with the loss of one. And a new or restored database serves while its first replica copies it.
+    if config.synchronous and len(desired.scope) > 2 and (actual.stored.standbys or actual.stored.is_strict):
+        ours["synchronous_mode_strict"] = True
     ours = merged(ours, place(actual.given.settings, config.launch).dcs)
     return {**merged(by_hand(actual), ours), OURS: ours}
 

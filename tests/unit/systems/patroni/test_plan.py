@@ -169,3 +169,18 @@ def test_only_a_follower_that_hears_all_members_changes_the_preference():
     assert tags_of(Verb.START, (1, 1), files=written) == {"failover_priority": 2}
     assert tags_of(Verb.FOLLOW, (1, 1), files=written, answers={"n1": LEADER}) == {"failover_priority": 2}
     assert tags_of(Verb.FOLLOW, (1, 150), given=Given(settings={"tags": {"nofailover": True}})) == {"nofailover": True}
+
+
+@pytest.mark.parametrize(
+    ("keys", "nodes", "is_strict"),
+    [
+        ({}, 3, True),
+        ({}, 2, False),
+        ({"sync": "{}"}, 3, False),
+        ({"sync": "{}", "config": '{"synchronous_mode": "quorum", "synchronous_mode_strict": true}'}, 3, True),
+    ],
+)
+def test_three_members_need_a_replica_once_they_have_had_one(keys, nodes, is_strict):
+    """A new database serves while its first replica copies it."""
+    found = dynamic(seen(keys), replace(wanted(Verb.FOLLOW), scope=tuple(NODES)[:nodes]))
+    assert found.get("synchronous_mode_strict", False) == is_strict
