@@ -16,6 +16,7 @@ from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Kept, Project
 
 # A value that needs no quotes in run_args.
 PLAIN = re.compile(r"[\w./:+@-]+\Z", re.ASCII)
+LOSS_AS_CONTAINER = "Without DRBD, a power cut then loses the writes that it has confirmed in the last seconds"
 
 
 class AdoptedStore(NamedTuple):
@@ -149,7 +150,7 @@ def account_for_keys(store: AdoptedStore, choices: Choices) -> Iterator[Entry]:
     path = f"{choices.namespace}/svc/{store.name}"
     container = store.container
     limit = (KEPT, "")
-    image = (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container")
+    image = (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container. {LOSS_AS_CONTAINER}")
     special = {
         **dict.fromkeys(("image", "build"), image),
         **dict.fromkeys(("read_only", "tmpfs", "extra_hosts", "labels"), (REFUSED, f"add its option to env.run_args of {path}")),

@@ -124,7 +124,7 @@ def make_bare(system: str) -> Path:
         part = done.with_name(f"{done.name}.part")
         shutil.rmtree(part, ignore_errors=True)
         part.mkdir(parents=True)
-        packages = SYSTEM.replace("curl", "sudo")
+        packages = SYSTEM.replace("curl", "apt sudo")
         options = ["--quiet", "--variant=minbase", f"--include={packages}", *_fetch_keyring(system)]
         subprocess.run(["unshare", "--mount", "mmdebstrap", *options, *BARE[system], part], check=True)
         for key in part.glob("etc/ssh/ssh_host_*"):

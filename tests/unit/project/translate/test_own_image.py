@@ -133,3 +133,11 @@ def test_every_kind_of_store_keeps_its_image(fields, kind):
     assert [one.variables for service in result.services for one in service.group.containers if one.name == "web"] == [
         CALLER["environment"]
     ]
+
+
+@pytest.mark.parametrize("options", [{}, {"keep": ("db",)}])
+def test_what_a_single_container_loses_is_said_with_the_option_and_with_its_advice(options):
+    """Its folder is seconds behind, and a replicated store is not."""
+    result = convert_resolved({"db": DB, "web": CALLER}, replicate=("auto",), **options)
+    (said,) = (entry.how for entry in result.report if "--keep" in entry.how)
+    assert "a power cut then loses the writes that it has confirmed" in said
