@@ -14,8 +14,10 @@ from collections.abc import Mapping, Sequence
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cluster import member_ports
 from osvc_ha.cluster.addresses import is_loopback
+from osvc_ha.cluster.closed_listeners import restrict_listeners
 from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import OF_SYSTEM, Restriction, list_node_addresses, read_restriction, restrict_members
+from osvc_ha.cluster.our_resources import fronts_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
@@ -46,6 +48,20 @@ def restrict_service(service: Object, cluster: Cluster, host: Host) -> list[Rest
     for system in member_ports.list_systems(service) if is_real_node(cluster) else ():
         found.append(_restrict_system(service, system, _list_resources(service, system, cluster), cluster, host))
     return [restriction for restriction in found if restriction]
+
+
+def restrict_listeners_here(cluster: Cluster) -> tuple[list[Restriction], dict[str, str]]:
+    """Return the restrictions of the listeners on this machine, and the mistakes by service."""
+    if is_real_node(cluster) and cluster.local in fronts_of(cluster):
+        return restrict_listeners(cluster)
+    return [], {}
+
+
+def close_new_listeners(cluster: Cluster, host: Host) -> None:
+    """Close their ports before HAProxy learns of them. The node process may be later, and keeps the rules right from then on."""
+    new = [restriction for restriction in restrict_listeners_here(cluster)[0] if not firewall.has_record(restriction.path, host)]
+    if new:
+        firewall.close_ports(new, host)
 
 
 def close_before_start(path: str, system: str, keywords: Keywords, cluster: Cluster, host: Host) -> None:

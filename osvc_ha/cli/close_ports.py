@@ -6,12 +6,11 @@ from pathlib import Path
 
 import click
 
-from osvc_ha.agents.closing import restrict_service
+from osvc_ha.agents.closing import restrict_listeners_here, restrict_service
 from osvc_ha.cluster.closed_listeners import OF_LISTENER
 from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
-from osvc_ha.node.follower.firewall import restrict_listeners_here
 from osvc_ha.plugins.terminal import options
 
 

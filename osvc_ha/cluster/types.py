@@ -23,6 +23,8 @@ _NO_SECTIONS: Sections = MappingProxyType({})
 HELD_AT = 962_409_600.0
 HELD_YEAR = "2000"
 MOST_NAMED = 30
+# Where visitors reach a node.
+PUBLIC_LABEL = "osvc_ha_public_address"
 UP_WORDS = frozenset({"up", "warn"})
 # The states of an instance that is being purged, on both agents.
 GOING = ("unprovision", "delet", "purg", "wait non-leader")
@@ -53,7 +55,7 @@ class Node:
     @property
     def public_address(self) -> str | None:
         """The address at which clients outside the cluster reach it, if a label says so."""
-        return _spelled(self.labels.get("osvc_ha_public_address", ""))
+        return _spelled(self.labels.get(PUBLIC_LABEL, ""))
 
 
 def _spelled(label: str) -> str | None:

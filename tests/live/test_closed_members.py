@@ -69,15 +69,15 @@ class Lab:
         with ThreadPoolExecutor(initializer=self.machines.join_network) as outside:
             return [port for port, is_open in zip(ports, outside.map(connects, ports)) if is_open]
 
-    def list_open_during(self, line):
+    def list_open_during(self, line, ports=PORTS):
         """Run a line on the node, and return the ports that the outsider has reached meanwhile, or right after it."""
         ended = threading.Event()
 
         def watch():
             found = set()
             while not ended.is_set():
-                found.update(self.list_open(OUTSIDER, 0.02))
-            return sorted({*found, *self.list_open(OUTSIDER)})
+                found.update(self.list_open(OUTSIDER, 0.02, ports))
+            return sorted({*found, *self.list_open(OUTSIDER, ports=ports)})
 
         with ThreadPoolExecutor() as pool:
             watching = pool.submit(watch)
@@ -162,6 +162,14 @@ def test_the_listeners_are_for_the_nodes_until_a_label_names_others(lab):
     del lab.env["osvc.l4.read.chekc"]
     del lab.env["osvc.nodes_only.listeners"]
     change({}, [6379, 6380], [6379, 6380])
+
+
+def test_a_new_listener_is_closed_from_its_first_moment(lab):
+    """No node process runs, which might be late."""
+    lab.env["osvc.l4.auth"] = ""
+    lab.declare(home="n2")
+    assert lab.list_open_during(f"{OSVC_HA} resource haproxy start --service prod/svc/ingress {SNAPSHOT}", [6379]) == []
+    assert lab.list_open(PEER, ports=[6379]) == [6379]
 
 
 def test_no_member_starts_without_its_rules(lab):

@@ -21,13 +21,12 @@ from osvc_ha.cluster.addresses import LABEL
 from osvc_ha.cluster.mesh import Member
 from osvc_ha.cluster.our_resources import is_of
 from osvc_ha.cluster.projects import list_members, list_projects
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.types import PUBLIC_LABEL, Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.units import control_units
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
 
-PUBLIC_LABEL = "osvc_ha_public_address"
 # Exists from before a node's join until it has its services, so that a repeated command knows to go on.
 NEWCOMER = Path("/var/lib/osvc_ha/newcomer")
 BEAT = QUICK[membership.AGENT]

@@ -87,7 +87,8 @@ def run_proof(host: Host) -> None:
             with suppress(HaError):
                 proof.remove_leftovers()
             said = f"agent {membership.read_version(host)} is unsupported: osvc_ha assumes that {assumption}, but: {error}"
-            raise ApplyError(f"{said}. Install an agent that docs/guarantees.md names, or a newer osvc_ha") from error
+            remedy = "Unless the server is at fault, install an agent that docs/guarantees.md names, or a newer osvc_ha"
+            raise ApplyError(f"{said}. That service is removed, and `journalctl -g osvc-ha-proof` has its log. {remedy}") from error
 
 
 class _Proof:

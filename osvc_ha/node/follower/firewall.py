@@ -5,11 +5,10 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 
-from osvc_ha.agents.closing import is_real_node, read_restrictions
-from osvc_ha.cluster.closed_listeners import OF_LISTENER, restrict_listeners
+from osvc_ha.agents.closing import read_restrictions, restrict_listeners_here
+from osvc_ha.cluster.closed_listeners import OF_LISTENER
 from osvc_ha.cluster.labels import discover_here
 from osvc_ha.cluster.node_ports import NODES_ONLY, OF_SYSTEM, Restriction, is_left_open, read_words
-from osvc_ha.cluster.our_resources import fronts_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
@@ -33,13 +32,6 @@ def read_node_restrictions(cluster: Cluster, host: Host) -> tuple[list[Restricti
     of_services, mistakes = read_restrictions(cluster, host)
     of_listeners, more = restrict_listeners_here(cluster)
     return [*of_services, *of_listeners], {**more, **mistakes}
-
-
-def restrict_listeners_here(cluster: Cluster) -> tuple[list[Restriction], dict[str, str]]:
-    """Return the restrictions of the listeners on this machine, and the mistakes by service."""
-    if is_real_node(cluster) and cluster.local in fronts_of(cluster):
-        return restrict_listeners(cluster)
-    return [], {}
 
 
 def _is_opened_by_label(record: firewall.Record, service: Object) -> bool:

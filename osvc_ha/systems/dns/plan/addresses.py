@@ -10,10 +10,9 @@ from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import PUBLIC_LABEL, Cluster
 from osvc_ha.systems.dns.state.wanted import Publics
 
-LABEL = "osvc_ha_public_address"
 # Not ipaddress' is_global: that calls the ranges for documentation private, and its answers change with Python's version.
 PRIVATE = tuple(
     ip_network(network)
@@ -34,7 +33,7 @@ def _publics(cluster: Cluster, name: str, allow_private: bool) -> Publics:
     label = (cluster.nodes[name].public_address or "").strip()
     if label:
         found, wrong = _labelled(label, allow_private)
-        return Publics(found, "" if found and not wrong else f"node {name}: {LABEL}={shown(label)}: {wrong or 'contains no address'}")
+        return Publics(found, "" if found and not wrong else f"node {name}: {PUBLIC_LABEL}={shown(label)}: {wrong or 'contains no address'}")
     if name == cluster.local:
         return Publics(trouble=describe_unknown_address(name), ask=True)
     found = publishable([cluster.resolved[name]] if name in cluster.resolved else [], allow_private)
@@ -43,7 +42,7 @@ def _publics(cluster: Cluster, name: str, allow_private: bool) -> Publics:
 
 def describe_unknown_address(node: str) -> str:
     """Return the note for a node without a known public address."""
-    return f"node {node}: no public address known; run there: om node set --kw labels.{LABEL}=<address>"
+    return f"node {node}: no public address known; run there: om node set --kw labels.{PUBLIC_LABEL}=<address>"
 
 
 def _labelled(label: str, allow_private: bool) -> tuple[tuple[str, ...], str]:

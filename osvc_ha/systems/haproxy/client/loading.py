@@ -28,6 +28,7 @@ from osvc_ha.systems.haproxy.state import (
     split_fragments,
     worker_in,
 )
+lazy from osvc_ha.agents.closing import close_new_listeners
 
 from .claim import keep_edits, refuse_strangers
 from .names import remember
@@ -247,6 +248,8 @@ def write(config: Config, step: Step, host: Host) -> None:
         bare = "\n".join(line for line in preamble.split("\n") if not line.startswith("    description "))
         text = join_fragments(bare, good)
     refuse_strangers(config, host)
+    if step.context is not None:
+        close_new_listeners(step.context, host)
     keep_edits(config, host)
     host.replace(config.rejected_file, json.dumps(dict(list(refused.items())[-MOST_REJECTED:])))
     host.replace(config.config_file, text)

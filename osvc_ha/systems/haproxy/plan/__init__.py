@@ -172,6 +172,7 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
         wrong=wrong,
         barred=ports.barred,
         held_only=ports.held_only,
+        source=cluster,
     )
 
 
@@ -225,7 +226,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     steps: list[Step] = list(claim(actual, desired))
     if actual.text != text:
         why = f"the config on disk differs from the labels ({changes(actual.text or '', text)})"
-        steps.append(Step("write", "config", why, payload=text))
+        steps.append(Step("write", "config", why, payload=text, context=desired.source))
     if desired.revives:
         why = "HAProxy has died, and OpenSVC runs this service here"
         steps.append(Step("start again", "haproxy", why, payload=_placements(usable), context=desired.groups))

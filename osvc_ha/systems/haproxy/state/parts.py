@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from osvc_ha.cluster.listeners import RedisGroup
+    from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.listeners import RedisGroup
 
 
 # Begins each fragment in the file.
@@ -102,6 +103,7 @@ class Desired:
     barred: listeners on a port that their own service or Traefik needs on this node now.
     held_only: listeners that may keep their port, but may not open it (``service_port``).
     farther: the same for nodes that are so many milliseconds apart, which only a check can tell.
+    source: what all this was read from.
     """
 
     running: bool | None
@@ -122,6 +124,7 @@ class Desired:
     barred: frozenset[str] = frozenset()
     held_only: frozenset[str] = frozenset()
     farther: Callable[[int], Desired] | None = field(default=None, compare=False, repr=False)
+    source: Cluster | None = field(default=None, compare=False, repr=False)
 
 
 def digest_of(text: str) -> str:
