@@ -45,7 +45,7 @@ class Domain:
 
     def name_provider(self, key_file: Path) -> dict[str, str]:
         """Return the values of the template that reach the zone."""
-        values: dict[str, str] = load_part("dns", "access").name_provider(self.name, self.server, key_file)
+        values: dict[str, str] = load_part("dns", "client.access").name_provider(self.name, self.server, key_file)
         return values
 
 
@@ -88,7 +88,7 @@ def try_key(host: Host, domain: Domain) -> None:
     refuse_rivals(domain, Source(None, "", host).read())
     host.replace(KEY_ON_TRIAL, domain.key, 0o600)
     try:
-        load_part("dns", "access").try_writing(domain.name_provider(KEY_ON_TRIAL), host)
+        load_part("dns", "client.access").try_writing(domain.name_provider(KEY_ON_TRIAL), host)
     finally:
         host.remove(KEY_ON_TRIAL)
 
@@ -106,5 +106,5 @@ def create_writer(host: Host, domain: Domain, seconds: float) -> None:
     cluster = orders.read()
     values = {}
     if domain.path not in cluster.objects:
-        values = {**domain.name_provider(domain.key_file), **load_part("dns", "access").choose_records(cluster)}
+        values = {**domain.name_provider(domain.key_file), **load_part("dns", "client.access").choose_records(cluster)}
     create_service(Order("dns", domain.path, values), True, "", orders)

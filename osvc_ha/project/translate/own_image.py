@@ -150,7 +150,10 @@ def account_for_keys(store: AdoptedStore, choices: Choices) -> Iterator[Entry]:
     path = f"{choices.namespace}/svc/{store.name}"
     container = store.container
     limit = (KEPT, "")
-    image = (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container. {LOSS_AS_CONTAINER}")
+    image = (
+        KEPT,
+        f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container. {LOSS_AS_CONTAINER}",
+    )
     special = {
         **dict.fromkeys(("image", "build"), image),
         **dict.fromkeys(("read_only", "tmpfs", "extra_hosts", "labels"), (REFUSED, f"add its option to env.run_args of {path}")),

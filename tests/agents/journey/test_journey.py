@@ -20,7 +20,19 @@ from tests.support.clusters.boot_lab import BEYOND, BootLab
 from tests.support.nodes.namespaces import NETWORK
 from tests.support.sites import wordpress_site
 from tests.support.sites.gitea_site import FILES, HOME, NAME
-from tests.support.sites.journey import MOVE, PREPARE, TRIAL, attempt, await_copies, begin, begin_with_init, damaged, make_bare_lab, tell, why_not
+from tests.support.sites.journey import (
+    MOVE,
+    PREPARE,
+    TRIAL,
+    attempt,
+    await_copies,
+    begin,
+    begin_with_init,
+    damaged,
+    make_bare_lab,
+    tell,
+    why_not,
+)
 
 pytestmark = pytest.mark.timeout(1500)
 GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"

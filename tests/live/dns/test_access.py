@@ -4,7 +4,7 @@ import pytest
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.systems.dns.access import OWNER, PROBE, name_provider, try_writing
+from osvc_ha.systems.dns.client.access import OWNER, PROBE, name_provider, try_writing
 from osvc_ha.systems.dns.state import Change, Do, Record, txt
 from tests.support.dns.dns_servers import ZONE, dns_server
 from tests.support.dns.dns_stage import provider, server, sort

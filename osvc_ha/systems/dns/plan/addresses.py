@@ -33,7 +33,9 @@ def _publics(cluster: Cluster, name: str, allow_private: bool) -> Publics:
     label = (cluster.nodes[name].public_address or "").strip()
     if label:
         found, wrong = _labelled(label, allow_private)
-        return Publics(found, "" if found and not wrong else f"node {name}: {PUBLIC_LABEL}={shown(label)}: {wrong or 'contains no address'}")
+        return Publics(
+            found, "" if found and not wrong else f"node {name}: {PUBLIC_LABEL}={shown(label)}: {wrong or 'contains no address'}"
+        )
     if name == cluster.local:
         return Publics(trouble=describe_unknown_address(name), ask=True)
     found = publishable([cluster.resolved[name]] if name in cluster.resolved else [], allow_private)

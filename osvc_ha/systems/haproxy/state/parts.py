@@ -11,7 +11,6 @@ if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
 from osvc_ha.cluster.listeners import RedisGroup
 
-
 # Begins each fragment in the file.
 MARK = "# --- "
 # In front of a path in ``Actual.credentials``: the same login for PostgreSQL.

@@ -5,7 +5,7 @@ import pytest
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.systems.dns.access import choose_records, name_provider, try_writing
+from osvc_ha.systems.dns.client.access import choose_records, name_provider, try_writing
 
 
 def try_token(lab):

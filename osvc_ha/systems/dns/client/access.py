@@ -8,11 +8,11 @@ from pathlib import Path
 from osvc_ha.cluster.site_names import list_public_addresses
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.systems.dns.config import Config
+from osvc_ha.systems.dns.plan.addresses import publishable
+from osvc_ha.systems.dns.state import Change, Do, Record, txt
 
-from .client import provider_of
-from .config import Config
-from .plan.addresses import publishable
-from .state import Change, Do, Record, txt
+from . import provider_of
 
 # No cluster has this id, so a writer that runs leaves the probe alone.
 OWNER = "init"
