@@ -186,7 +186,10 @@ class Engine:
 
     def list_images(self) -> list[Image]:
         """Return all images, also those without a name."""
-        ids = set(self._run("list its images", ["images", "--quiet", "--no-trunc"]).out.split())
+        ids = set()
+        # Docker 29 lists those only when asked. With --all, an older one would add each step of a build.
+        for choice in ([], ["--filter=dangling=true"]):
+            ids.update(self._run("list its images", ["images", "--quiet", "--no-trunc", *choice]).out.split())
         return list(map(parse_image, self._inspect_all("image", sorted(ids))))
 
     def list_image_names(self) -> list[str]:

@@ -192,9 +192,9 @@ def _adopt_stores(
                 found[name] = own_image.adopt(container, kinds[name], names[name], clients)
                 report += own_image.account_for_keys(found[name], choices)
             except Kept as why:
-                report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}. {own_image.LOSS_AS_CONTAINER}"))
+                report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}; {own_image.LOSS_AS_CONTAINER}"))
         elif name in kinds and name in choices.keep:
-            report.append(Entry(f"services.{name}", KEPT, f"it stays a container, by --keep. {own_image.LOSS_AS_CONTAINER}"))
+            report.append(Entry(f"services.{name}", KEPT, f"it stays a container, by --keep; {own_image.LOSS_AS_CONTAINER}"))
         if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
             # Some image has this name built in.
             neighbours = [other for other in containers.values() if other.reaches(container)]

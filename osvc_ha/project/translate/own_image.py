@@ -16,7 +16,7 @@ from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Kept, Project
 
 # A value that needs no quotes in run_args.
 PLAIN = re.compile(r"[\w./:+@-]+\Z", re.ASCII)
-LOSS_AS_CONTAINER = "Without DRBD, a power cut then loses the writes that it has confirmed in the last seconds"
+LOSS_AS_CONTAINER = "without DRBD, a power cut would lose its last seconds of confirmed writes"
 
 
 class AdoptedStore(NamedTuple):
@@ -152,7 +152,7 @@ def account_for_keys(store: AdoptedStore, choices: Choices) -> Iterator[Entry]:
     limit = (KEPT, "")
     image = (
         KEPT,
-        f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container. {LOSS_AS_CONTAINER}",
+        f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container, but {LOSS_AS_CONTAINER}",
     )
     special = {
         **dict.fromkeys(("image", "build"), image),

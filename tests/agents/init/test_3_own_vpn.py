@@ -19,8 +19,8 @@ INIT = f"osvc-ha init {name_logins(*NODES)} --yes"
 NAME = f"tally.{ZONE}"
 PASSWORD = "from the provider's mail"
 QUESTION = re.compile(rb"(Trust it\?|Password of|Where should messages).*: $")
-# An agent that takes the order, and does nothing.
-LAZY_AGENT = '#!/bin/sh\ntest "$2" = switch || exec /usr/bin/om.real "$@"\n'
+# It takes the order, and does nothing. A script would count as agent 2.1.
+LAZY_AGENT = 'int main(int count, char **words) { return count > 2 && !strcmp(words[2], "switch") ? 0 : execv("/usr/bin/om.real", words); }'
 
 
 def connect_vpn(lab, name, others):
@@ -86,7 +86,7 @@ def test_a_wrong_dns_key_replaces_no_good_one(servers):
 def test_an_agent_that_behaves_differently_is_named(servers):
     """The proof's service does not stay."""
     lab = servers
-    lab.file("n1", "/root/om").write_text(LAZY_AGENT)
+    subprocess.run(["tcc", "-w", "-o", lab.file("n1", "/root/om"), "-"], input=LAZY_AGENT, text=True, check=True)
     lab.shell("n1", "rm /var/lib/osvc_ha/proven; mv /usr/bin/om /usr/bin/om.real; install /root/om /usr/bin/om")
     done = lab.type_on_laptop(INIT)
     lab.shell("n1", "mv /usr/bin/om.real /usr/bin/om")

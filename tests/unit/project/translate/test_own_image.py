@@ -140,4 +140,4 @@ def test_what_a_single_container_loses_is_said_with_the_option_and_with_its_advi
     """Its folder is seconds behind, and a replicated store is not."""
     result = convert_resolved({"db": DB, "web": CALLER}, replicate=("auto",), **options)
     (said,) = (entry.how for entry in result.report if "--keep" in entry.how)
-    assert "a power cut then loses the writes that it has confirmed" in said
+    assert "a power cut would lose its last seconds of confirmed writes" in said
