@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from ipaddress import ip_address
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from osvc_ha.cluster.addresses import LABEL, is_address
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.routes import SECONDS
-from osvc_ha.planner.errors import ObserveError
-
-# The kinds of interface that VPNs make.
-VPNS = ("wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco")
-# How `ip` begins the kernel's own refusal. For a route it means that no packet leaves, as while a mesh is down.
-REFUSED = "RTNETLINK answers"
+from osvc_ha.machine.routes import SECONDS, ask_ip, list_vpns
 
 
 class Exposure(NamedTuple):
@@ -61,20 +54,5 @@ def _list_public_addresses(written: str, host: Host) -> list[str]:
 
 def _find_plain_device(address: str, host: Host) -> str | None:
     """Return the interface by which packets to an address leave this machine; None if it is a VPN's, or if none leave."""
-    device: str | None = _ask_kernel(["route", "get", address], host).get("dev")
-    if device is None or device == "lo":
-        return None
-    link = _ask_kernel(["-details", "link", "show", "dev", device], host)
-    return None if link.get("linkinfo", {}).get("info_kind") in VPNS else device
-
-
-def _ask_kernel(words: list[str], host: Host) -> dict[str, Any]:
-    """Return the one entry that `ip` shows; an empty one if the kernel has none."""
-    done = host.run(["ip", "-json", *words], SECONDS)
-    if done.code and REFUSED in done.err:
-        return {}
-    try:
-        entry: dict[str, Any] = json.loads(done.out)[0]
-    except (ValueError, LookupError) as error:
-        raise ObserveError(f"`ip -json {' '.join(words)}` shows nothing: {done.words}; install a current iproute2") from error
-    return entry
+    device = next((route.get("dev") for route in ask_ip(host, "route", "get", address)), None)
+    return None if device in (None, "lo") or device in list_vpns(host) else device

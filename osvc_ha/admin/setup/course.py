@@ -256,7 +256,7 @@ class Course:
         missing: list[str] = []
 
         def has_everything() -> bool:
-            self._on_each(lambda server: server.ask(node_steps.thaw_new_instances), newcomers)
+            self._on_each(lambda server: server.ask(node_steps.release_new_instances, self._seconds), newcomers)
             try:
                 missing[:] = list_missing(self.first.read_document("reasons", "status"), newcomers)
             except ApplyError as error:

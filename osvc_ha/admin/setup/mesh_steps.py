@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from osvc_ha.admin.install.places import find_places
 from osvc_ha.admin.setup import trust
@@ -21,11 +19,10 @@ from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.cluster.mesh import DEVICE, MTU, Mesh, NodeMesh, Stage
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall, mesh_tunnel
-from osvc_ha.machine.exposure import VPNS
 from osvc_ha.machine.interfaces import read_interface
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
-from osvc_ha.machine.routes import SECONDS, list_routes
+from osvc_ha.machine.routes import SECONDS, ask_ip, list_routes, list_vpns
 from osvc_ha.machine.units import control_units, write_unit
 from osvc_ha.planner.errors import ApplyError
 
@@ -72,7 +69,7 @@ FAR_ADDRESSES = ("192.0.2.1", "2001:db8::1")
 @answerable
 def read_network(host: Host, is_joined: bool) -> Network:
     """Return what the choice of the mesh needs, and make this node's keys."""
-    links = _ask_ip(host, "-details", "address", "show")
+    links = ask_ip(host, "address", "show")
     first = {link["ifname"]: one["local"] for link in links for one in reversed(link["addr_info"]) if one.get("family") == "inet"}
     is_carried = is_joined and firewall.read_mesh(host) is None
     address, resolved = _read_present_addresses(host) if is_carried else ("", "")
@@ -81,7 +78,7 @@ def read_network(host: Host, is_joined: bool) -> Network:
         outward=_find_outward_address(host),
         routes=() if firewall.read_mesh(host) else tuple(map(str, list_routes(host))),
         interfaces=first,
-        vpns=tuple(link["ifname"] for link in links if _read_kind(link) in VPNS),
+        vpns=tuple(list_vpns(host)),
         address=address,
         resolved=resolved,
         ssh_key=trust.read_public_key(host),
@@ -93,7 +90,7 @@ def read_network(host: Host, is_joined: bool) -> Network:
 def take_mesh(host: Host, mesh: Mesh) -> None:
     """Store the mesh, and put it into force, now and at each boot."""
     uplinks = _list_uplinks(mesh, host)
-    routes = (row for version in ("-4", "-6") for row in _ask_ip(host, version, "route", "show") if row.get("dev") in uplinks)
+    routes = (row for version in ("-4", "-6") for row in ask_ip(host, version, "route", "show") if row.get("dev") in uplinks)
     neighbours = sorted({row["dst"] for row in routes if row["dst"] != "default"})
     node = NodeMesh(mesh, local_name(), tuple(uplinks), tuple(neighbours))
     before = firewall.read_mesh(host)
@@ -173,24 +170,15 @@ def _accepts_connection(address: str, port: int, seconds: float) -> bool:
     return False
 
 
-def _ask_ip(host: Host, *words: str) -> Sequence[Mapping[str, Any]]:
-    rows: list[dict[str, Any]] = json.loads(host.run(["ip", "-json", *words], SECONDS).out or "[]")
-    return rows
-
-
-def _read_kind(link: Mapping[str, Any]) -> str:
-    return str(link.get("linkinfo", {}).get("info_kind", ""))
-
-
 def _find_outward_address(host: Host) -> str:
-    routes = (row for address in FAR_ADDRESSES for row in _ask_ip(host, "route", "get", address))
+    routes = (row for address in FAR_ADDRESSES for row in ask_ip(host, "route", "get", address))
     return next((str(row["prefsrc"]) for row in routes if "prefsrc" in row), "")
 
 
 def _list_uplinks(mesh: Mesh, host: Host) -> list[str]:
     """Return the network cards, and whatever else has a default route. Containers have neither."""
-    routed = {row.get("dev") for version in ("-4", "-6") for row in _ask_ip(host, version, "route", "show", "default")}
-    names = (str(link["ifname"]) for link in _ask_ip(host, "link", "show"))
+    routed = {row.get("dev") for version in ("-4", "-6") for row in ask_ip(host, version, "route", "show", "default")}
+    names = (str(link["ifname"]) for link in ask_ip(host, "link", "show"))
     return sorted(name for name in names if name != mesh.vpn and (name in routed or Path("/sys/class/net", name, "device").exists()))
 
 

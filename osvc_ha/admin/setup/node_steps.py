@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -109,19 +109,27 @@ def welcome_node(host: Host, seconds: float) -> bool:
         membership.thaw_node(host)
     for path in _list_plain_services(orders.read()):
         _await_cluster(lambda cluster: cluster.local in cluster.object(path).instances, host, seconds)  # noqa: B023
+        release_new_instances(host, seconds)
         orders.start(path)
     return True
 
 
 @answerable
-def thaw_new_instances(host: Host) -> None:
-    """Thaw what this new node needs no provision for. The agent freezes each instance that it gets, and only a provision ends that."""
+def release_new_instances(host: Host, seconds: float) -> None:
+    """Let this new node run what needs no provision. The agent freezes or stops each instance that it gets, until a provision."""
     cluster = Source(None, "", host).read()
-    for path, service in cluster.objects_here().items():
+    for path in _sort_services(cluster.objects_here()):
+        service = cluster.objects[path]
         own = service.instances.get(cluster.local)
         is_free_elsewhere = any(not service.instances[node].frozen for node in service.placed())
-        if own and own.frozen and own.provisioned and own.state == "idle" and is_free_elsewhere:
-            act_on_instance(path, "thaw_instance", membership.AGENT, host)
+        if not (own and own.provisioned and own.state == "idle" and is_free_elsewhere):
+            continue
+        # A project may be starting it too. What has failed shows in the status, which the caller waits for.
+        with suppress(HaError):
+            if own.stopped and service.topology == "flex":
+                act_on_instance(path, "provision_leader", membership.AGENT, host, seconds)
+            elif own.frozen:
+                act_on_instance(path, "thaw_instance", membership.AGENT, host)
 
 
 @answerable
@@ -198,11 +206,16 @@ def _await_cluster(is_reached: Callable[[Cluster], bool], host: Host, seconds: f
 
 
 def _list_plain_services(cluster: Cluster) -> list[str]:
-    """Return the running services that this node has to join. PostgreSQL needs its etcd first."""
+    """Return the running services that this node has to join."""
     of_projects = {path for project in list_projects(cluster) for path in list_members(project, cluster)}
     services = {
         path: one for path, one in cluster.objects.items() if cluster.local in one.scope and one.placed() and path not in of_projects
     }
+    return _sort_services(services)
+
+
+def _sort_services(services: Mapping[str, Object]) -> list[str]:
+    """PostgreSQL needs its etcd first."""
     return sorted(services, key=lambda path: (not any(is_of("etcd", keys) for keys in services[path].config.values()), path))
 
 

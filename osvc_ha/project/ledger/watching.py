@@ -14,7 +14,7 @@ from osvc_ha.cluster.projects import list_imported, list_projects
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.project.plan.head import Stage
+from osvc_ha.project.plan.head import Head, Stage
 from osvc_ha.project.plan.observed import NodeFacts, Observed
 from osvc_ha.project.plan.steps import Step, list_work, plan_project
 
@@ -58,14 +58,15 @@ def needs_work(project: str, cluster: Cluster, host: Host) -> bool:
 class _Attempts:
     """Remembers the work on one project. due: by Host.monotonic. known: the nodes that were up when it last began.
 
-    state: the age of the head then. is_elsewhere: a command of another living node was at work.
+    head: as it was then. Its age would not do: each failing try of another node renews that, and would end the pause of this one.
+    is_elsewhere: a command of another living node was at work.
     """
 
     pid: int = 0
     due: float = 0.0
     pause: float = FIRST_RETRY_SECONDS
     known: Collection[str] = ()
-    state: object = None
+    head: Head | None = None
     is_elsewhere: bool = False
 
 
@@ -94,7 +95,7 @@ class Watcher:
         with suppress(HaError):
             vote = files.read_vote(project, self._host)
             attempts = self._attempts.get(project)
-            return attempts is None or attempts.state != vote.age or vote.head.stage is not Stage.DONE
+            return attempts is None or attempts.head != vote.head or vote.head.stage is not Stage.DONE
         return False
 
     def _check_projects(self) -> bool:
@@ -116,20 +117,20 @@ class Watcher:
         attempts.known = [node for node in attempts.known if node in cluster.alive()]
         try:
             vote = files.read_vote(project, host)
-            age = vote.age
+            head = vote.head
             writer = vote.promised.node
             is_elsewhere = vote.head.stage is not Stage.DONE and writer != cluster.local and writer in cluster.alive()
             is_needed = has_new_peer or needs_work(project, cluster, host)
         except HaError:
-            age = None
+            head = None
             is_elsewhere = False
             is_needed = True
-        if not is_needed or has_new_peer or age != attempts.state:
+        if not is_needed or has_new_peer or head != attempts.head:
             attempts.pause = FIRST_RETRY_SECONDS
-        if age != attempts.state or attempts.is_elsewhere != is_elsewhere:
+        if head != attempts.head or attempts.is_elsewhere != is_elsewhere:
             # The writer's own node notices its death first, unless it has died before that node had the head.
             attempts.due = host.monotonic() + (ELSEWHERE_SECONDS if is_elsewhere else 0.0)
-        attempts.state = age
+        attempts.head = head
         attempts.is_elsewhere = is_elsewhere
         if not is_needed:
             attempts.due = 0.0
