@@ -9,7 +9,7 @@ from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.types import Instance
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
-from osvc_ha.planner.errors import NotConverged
+from osvc_ha.planner.errors import HaError, NotConverged
 from osvc_ha.project.plan.revision import read_version
 
 LOAD_SECONDS = 60.0
@@ -20,8 +20,15 @@ EVERY = 0.3
 def provision_instances(host: Host, waves: Sequence[Mapping[str, str]], seconds: float) -> None:
     """Provision and thaw instances of services that run elsewhere. waves: each maps a path to the version that the caller has seen."""
     orders = Orders(seconds, lambda line: None, host)
+    failures = []
     for wave in waves:
-        orders.for_each(lambda _, path: _provision_instance(path, wave[path], orders), wave)  # noqa: B023
+        try:
+            orders.for_each(lambda _, path: _provision_instance(path, wave[path], orders), wave)  # noqa: B023
+        except HaError as error:
+            # The later ones must not wait for that, because a service with an unprovisioned instance does not fail over.
+            failures.append(error)
+    if failures:
+        raise failures[0]
 
 
 @answerable

@@ -114,6 +114,7 @@ class Watcher:
             return True
         # A node that comes or returns may know a later head, or lack this one.
         has_new_peer = bool({*cluster.alive()} - {*attempts.known})
+        has_lost_peer = bool({*attempts.known} - {*cluster.alive()})
         attempts.known = [node for node in attempts.known if node in cluster.alive()]
         try:
             vote = files.read_vote(project, host)
@@ -125,9 +126,9 @@ class Watcher:
             head = None
             is_elsewhere = False
             is_needed = True
-        if not is_needed or has_new_peer or head != attempts.head:
+        if not is_needed or has_new_peer or has_lost_peer or head != attempts.head:
             attempts.pause = FIRST_RETRY_SECONDS
-        if head != attempts.head or attempts.is_elsewhere != is_elsewhere:
+        if has_lost_peer or head != attempts.head or attempts.is_elsewhere != is_elsewhere:
             # The writer's own node notices its death first, unless it has died before that node had the head.
             attempts.due = host.monotonic() + (ELSEWHERE_SECONDS if is_elsewhere else 0.0)
         attempts.head = head

@@ -308,7 +308,10 @@ class _Planner:
 
     def _plan_instances(self, found: Object, is_own: bool = True) -> Iterator[Step]:
         """Yield the steps for each node that could not take a running service over."""
-        if not found.placed() or any(instance.removing for instance in found.instances.values()):
+        if any(instance.removing for instance in found.instances.values()):
+            return
+        if not found.placed():
+            yield from self._plan_blockers(found)
             return
         path = found.path
         for node in (node for node in found.scope if node in self._alive):
@@ -323,6 +326,14 @@ class _Planner:
                 yield Step(Do.PROVISION, f"{path}: {node} is made ready for it", path, node)
             elif is_ours and instance.frozen:
                 yield Step(Do.THAW, f"{path}: it is unfrozen on {node}", path, node)
+
+    def _plan_blockers(self, found: Object) -> Iterator[Step]:
+        """The agents fail nothing over while one of its instances is not provisioned, as on a node that has just joined."""
+        if self._is_working or found.topology == "flex" or not is_active(found):
+            return
+        for node, instance in found.instances.items():
+            if node in self._alive and _is_unprovisioned(instance) and not instance.state.endswith("ing"):
+                yield Step(Do.PROVISION, f"{found.path}: {node} is made ready for it, so that it can start", found.path, node)
 
     def plan_end(self) -> Iterator[Step]:
         """Yield the steps for a project that leaves the cluster.

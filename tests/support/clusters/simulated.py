@@ -248,7 +248,8 @@ class World:
     def orchestrate(self):
         """Do what the agents do by themselves."""
         for path, service in self.services.items():
-            for node in self.list_scope(service):
+            is_mixed = bool({*self.list_scope(service)} & {*self.living} - service.provisioned)
+            for node in () if is_mixed and not service.is_flex else self.list_scope(service):
                 is_free = node in self.living and node in service.thawed and node in service.provisioned
                 if is_free and node not in service.running and (service.is_flex or not service.running):
                     with suppress(HaError):

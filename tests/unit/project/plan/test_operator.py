@@ -5,6 +5,7 @@ import random
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -20,7 +21,7 @@ from osvc_ha.project.apply import changing
 from osvc_ha.project.apply.converging import Converger, describe_found
 from osvc_ha.project.apply.sources import read_templates
 from osvc_ha.project.ledger import files
-from osvc_ha.project.ledger.watching import plan_here
+from osvc_ha.project.ledger.watching import Watcher, plan_here
 from osvc_ha.project.ledger.writer import Busy, claim_project
 from osvc_ha.project.plan.head import OldContainer, Stage
 from osvc_ha.project.plan.observed import Observed
@@ -31,7 +32,7 @@ from osvc_ha.project.plan.scopes import fit_config
 from osvc_ha.project.plan.steps import Do, list_work, plan_project, preview_head
 from osvc_ha.project.translate.project import Choices, File, Project, make_allowed_name
 from osvc_ha.project.translate.services import imported
-from tests.support.clusters.simulated import Killed, Orders, Simulated, World
+from tests.support.clusters.simulated import Killed, Machine, Orders, Simulated, World
 from tests.support.sites.generated_site import EDITS, change_container, draw_site, edit_site
 
 SEEDS = range(int(os.environ.get("OPERATOR_SEEDS", "12")))
@@ -335,3 +336,37 @@ def test_a_new_dependency_starts_before_its_client_is_replaced(operator):
         steps = [(step.do, step.path) for step in plan_project(goal, writer.current, preview_head(writer.head, 2), observed)]
     replaced = next(path for do, path in steps if do is Do.REPLACE and "zeta" in str(goal.services[path].config))
     assert steps.index((Do.START, f"{operator.project}/svc/zeta")) < steps.index((Do.REPLACE, replaced))
+
+
+def test_a_service_fails_over_although_a_new_node_is_not_ready_for_it(monkeypatch):
+    """Its node is lost just after the join."""
+    operator = Operator(3, monkeypatch)
+    operator.import_site()
+    world = operator.world
+    service = next(one for one in world.services.values() if not one.is_flex and len(world.list_scope(one)) == 3)
+    world.machines["n4"] = Machine(world, "n4")
+    world.settle(world.living)
+    service.provisioned.remove("n4")
+    world.cut_power(next(iter(service.running)))
+    world.settle()
+    assert service.running and "n4" in service.provisioned
+
+
+def test_the_failing_tries_of_other_nodes_do_not_end_a_nodes_pause(monkeypatch):
+    """Otherwise all nodes would try all the time. The loss of a node does end it."""
+    operator = Operator(3, monkeypatch)
+    operator.import_site()
+    world = operator.world
+    next(one for one in world.services.values() if not one.is_flex and "n3" not in one.running).provisioned.discard("n3")
+    tries = []
+    world.machines["n1"].launch = lambda *_: tries.append(world.time)
+    watcher = Watcher(SimpleNamespace(host=world.machines["n1"]))
+    for _ in range(100):
+        world.time += 1
+        with claim_project(operator.project, Orders(world.machines["n2"]), 0) as writer:
+            writer.write(writer.head)
+        watcher._check_project(operator.project, world.read("n1"))
+    assert [at - tries[0] for at in tries] == [0, 15, 45]
+    world.cut_power("n2")
+    watcher._check_project(operator.project, world.read("n1"))
+    assert len(tries) == 4
