@@ -38,7 +38,9 @@ def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> list[Answer]:
     configs = deployment.result.configs
     planned = replace(cluster, objects={path: Object(path, cluster.alive(), {}, config=config) for path, config in configs.items()})
     questions = list_questions(planned, configs, {proxy.path: proxy.ports}, deployment.orders.host)
-    return [answer for answer in ask_all(question for question in questions if question.node == cluster.local) if not answer.refusal]
+    # The containers' own ports stay closed until the revision counts, so nobody may wait for those.
+    own = (question for question in questions if question.node == cluster.local and question.port in proxy.ports.values())
+    return [answer for answer in ask_all(own) if not answer.refusal]
 
 
 def refuse_other_certificates(proxy: Proxy, before: Sequence[Answer], node: str, address: str, deployment: Deployment) -> None:
