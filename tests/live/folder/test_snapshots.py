@@ -100,7 +100,8 @@ def test_a_snapshot_is_one_moment_and_no_death_leaves_a_container_paused(nodes):
         assert first - second in (0, 1)
     stop = f"kill -STOP $sender && sleep 0.1 && grep -q 1 {frozen}"
     catch = f"until read state <{frozen}; test $state = 1 && {stop}; do test $state = 0 || kill -CONT $sender; done"
-    for kill in ("-9 $sender", "-9 $sender $(pgrep -f 'read -[t] 10')"):
+    # The guard goes first, because it ends by itself as soon as the sender is dead.
+    for kill in ("-9 $sender", "-9 $(pgrep -f 'read -[t] 10') $sender"):
         nodes.sh("n1", f"sender=$({SENDER}); {catch}; test $(cat {nodes.cgroup('n1')}/cgroup.freeze) = 0 && kill {kill}")
         stood = nodes.write("n1", "cat x")
         wait_until("the writer goes on", lambda stood=stood: nodes.write("n1", "cat x") != stood, 60)
