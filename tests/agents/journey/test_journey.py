@@ -224,7 +224,9 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and re.search("none of [89] services would stop", done.out)
+    # Only `init` has made a DNS service.
+    count = 9 if lab.agent.version == "3" else 8
+    assert done.code == 0 and f"none of {count} services would stop" in done.out
     await_name(lab, *NODES)
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")

@@ -8,8 +8,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from osvc_ha.cluster.listeners import RedisGroup
     from osvc_ha.cluster.types import Cluster
-from osvc_ha.cluster.listeners import RedisGroup
+
 
 # Begins each fragment in the file.
 MARK = "# --- "
