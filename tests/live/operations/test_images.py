@@ -199,8 +199,11 @@ def test_a_mongod_goes_on_as_a_replica_set_with_its_users(mongo, engine, mongo_i
     hidden = "import shutil, sys; shutil.which = lambda *_, **__: None; from osvc_ha.cli import main; sys.exit(main())"
     mongo.program = lambda node: [sys.executable, "-c", hidden]
     backups = mongo.run.directory / "backups"
-    mongo.must("n1", f"backup {mongo.path} --here --to {backups}")
-    assert "1 documents" in mongo.must("n1", f"backup {mongo.path} --here --to {backups} --verify")
+    # As a schedule does it: the turn is the primary's, which may be either node.
+    for node in mongo.nodes:
+        mongo.must(node, f"backup {mongo.path} --here --to {backups}")
+    verdicts = [mongo.must(node, f"backup {mongo.path} --here --to {backups} --verify") for node in mongo.nodes]
+    assert any("1 documents" in verdict for verdict in verdicts), verdicts
 
 
 def test_a_killed_replica_set_without_logins_keeps_its_name_and_its_last_write(mongo, engine, mongo_image):
