@@ -7,7 +7,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from osvc_ha.admin.setup import domains, mesh_steps, node_steps, proof, trust
+from osvc_ha.admin.setup import checkups, domains, mesh_steps, node_steps, proof, trust
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
 from osvc_ha.admin.setup.newcomers import list_missing
 from osvc_ha.admin.setup.plan import Plan, Wish, list_unnamed, make_plan
@@ -87,6 +87,7 @@ class Course:
         # A node that hands over needs the mesh until it has left.
         self._surveys = {**plan.staying, **{name: survey for name, survey in plan.leaving.items() if survey}}
         self._networks: dict[str, Network] = {}
+        self._checkups: dict[str, checkups.Checkup] = {}
         self.first = visit.servers[plan.first.name]
         self._seconds = self.first.seconds
         self.remarks: list[str] = []
@@ -109,8 +110,10 @@ class Course:
         self._on_each(lambda server: server.ask(node_steps.end_welcome), newcomers)
         for name in plan.leaving.keys() & self._surveys.keys():
             mesh = self._retire_node(name, mesh)
+        if newcomers or plan.leaving or not self._checkups:
+            self._checkups = self._on_each(lambda server: server.ask(checkups.check_node, False), self._staying)
+        self.faults += [f"! {name}: {fault}" for name, checkup in self._checkups.items() for fault in checkup.faults]
         self._prove_agent()
-        self._examine_nodes()
         return mesh
 
     def set_up_domain(self, domain: domains.Domain) -> None:
@@ -229,27 +232,31 @@ class Course:
         self._say("checking the settings of each node")
         before = self._plan.mesh.members if self._plan.mesh else {}
 
-        def label(server: Server) -> None:
+        def label(server: Server) -> bool:
             member = mesh.members[server.name]
             public = member.endpoint or self._networks[server.name].outward
             is_same = public == member.address and ip_address(public).is_global
-            server.ask(node_steps.label_node, member, before.get(server.name, member).endpoint, "" if is_same else public)
+            is_new = server.ask(node_steps.label_node, member, before.get(server.name, member).endpoint, "" if is_same else public)
+            # The first install changes the cluster's config, which two nodes must not write at once.
+            if server is self.first:
+                self._install(server)
+            return is_new
 
-        self._on_each(label, self._staying)
-        # The first one changes the cluster's config, which two nodes must not write at once.
-        self._install(self.first)
+        newcomers = [name for name, is_new in self._on_each(label, self._staying).items() if is_new]
         self._on_each(self._install, self._staying[1:])
         self._fix_settings()
-        return [name for name in self._staying if self._servers[name].ask(node_steps.welcome_node, self._seconds)]
+        for name in newcomers:
+            self._servers[name].ask(node_steps.welcome_node, self._seconds)
+        return newcomers
 
     def _fix_settings(self) -> None:
+        found = self._on_each(lambda server: server.ask(checkups.check_node, True), self._staying)
+        if all(checkup.is_settled for checkup in found.values()):
+            self._checkups = found
+            self.remarks += [f"! {name}: {error}" for name, checkup in found.items() for error in checkup.errors]
+            return
         fixes = self.first.read_document("fixes", "doctor", "--fix", "--yes")["fixes"]
         self.remarks += [f"! {fix['node']}: {fix['check']}: {fix['error']}" for fix in fixes if fix["error"]]
-
-    def _examine_nodes(self) -> None:
-        for name, document in self._on_each(lambda server: server.read_document("checks", "doctor"), self._staying).items():
-            failed = (check for check in document["checks"] if check["verdict"] == "fail")
-            self.faults += [f"! {name}: {check['name']}: {check['found']}; run there: {check['fix']}" for check in failed]
 
     def _await_serving(self, newcomers: Sequence[str]) -> None:
         self._say(f"{', '.join(newcomers)}: getting the projects and their data")
@@ -287,9 +294,8 @@ class Course:
         return mesh
 
     def _prove_agent(self) -> None:
-        agents = self._on_each(lambda server: server.ask(proof.describe_agent), sorted(self._staying))
-        subject = "".join(f"{name}: {agent}\n" for name, agent in agents.items())
-        if subject != self.first.ask(proof.read_proven):
+        subject = "".join(f"{name}: {checkup.agent}\n" for name, checkup in sorted(self._checkups.items()))
+        if subject != self._checkups[self.first.name].proven:
             self._say("proof: moving a service between all nodes")
             self.first.ask(proof.run_proof)
             self._on_each(lambda server: server.ask(proof.note_proven, subject), self._staying)

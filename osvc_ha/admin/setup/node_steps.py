@@ -83,8 +83,8 @@ def await_nodes(host: Host, nodes: Sequence[str], seconds: float) -> None:
 
 
 @answerable
-def label_node(host: Host, member: Member, former_endpoint: str, public_address: str) -> None:
-    """Tell the cluster this node's addresses. A public address that a person has set stays."""
+def label_node(host: Host, member: Member, former_endpoint: str, public_address: str) -> bool:
+    """Tell the cluster this node's addresses, and return whether it has just joined. A public address that a person has set stays."""
     cluster = Source(None, "", host).read()
     labels = cluster.node(cluster.local).labels
     publics = labels.get(PUBLIC_LABEL, "").replace(",", " ").split() or [public_address]
@@ -92,16 +92,12 @@ def label_node(host: Host, member: Member, former_endpoint: str, public_address:
     for name, value in wanted.items():
         if value and labels.get(name, "").replace(" ", ",") != value:
             set_node_label(name, value, membership.AGENT, host)
+    return NEWCOMER.exists()
 
 
 @answerable
-def welcome_node(host: Host, seconds: float) -> bool:
-    """Give a node that has just joined the services that belong to no project, and return whether it is such a node.
-
-    Projects give it theirs by themselves.
-    """
-    if not NEWCOMER.exists():
-        return False
+def welcome_node(host: Host, seconds: float) -> None:
+    """Give a node that has just joined the services that belong to no project. Projects give it theirs by themselves."""
     orders = Orders(seconds, lambda line: None, host)
     # The guard ends its own freeze.
     _await_cluster(lambda cluster: not cluster.node(cluster.local).held, host, seconds)
@@ -111,7 +107,6 @@ def welcome_node(host: Host, seconds: float) -> bool:
         _await_cluster(lambda cluster: cluster.local in cluster.object(path).instances, host, seconds)  # noqa: B023
         release_new_instances(host, seconds)
         orders.start(path)
-    return True
 
 
 @answerable

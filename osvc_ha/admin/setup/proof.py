@@ -43,13 +43,11 @@ def read_agent_version(host: Host) -> str:
     return membership.read_version(host)
 
 
-@answerable
 def describe_agent(host: Host) -> str:
     """Return what a proof depends on here."""
     return f"agent {membership.read_version(host)}, osvc_ha {__version__}, machine {(host.read(Path('/etc/machine-id')) or '').strip()}"
 
 
-@answerable
 def read_proven(host: Host) -> str:
     """Return what the last proof has held for; "" without one."""
     return host.read(PROVEN) or ""
