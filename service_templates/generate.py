@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 
 import click
-from derived import by_snapshots
+from derived import CHANGES, SOURCE, derive_source
 from templates import HEAD, TREES, rows, template
 
 from osvc_ha.cli.tree import group
@@ -125,8 +125,8 @@ def _commands(parent: click.Group, prefix: str) -> Iterator[str]:
 
 
 def _source(name: str) -> str:
-    if name == "folder-snapshots":
-        return by_snapshots(_source("folder-copies"))
+    if name in CHANGES:
+        return derive_source(name, _source(SOURCE))
     return (ROOT / f"service_templates/sources/{name}.conf").read_text(encoding="utf-8")
 
 
@@ -138,7 +138,7 @@ def _values(name: str, text: str) -> str:
     return with_table(text or f"# {name}.conf\n\n{HEAD}", HEAD, markdown(rows(_source(name))))
 
 
-TEMPLATES = (*(file.stem for file in sorted((ROOT / "service_templates/sources").glob("*.conf"))), "folder-snapshots")
+TEMPLATES = (*(file.stem for file in sorted((ROOT / "service_templates/sources").glob("*.conf"))), *CHANGES)
 MADE: tuple[tuple[str, Callable[[str], str]], ...] = (
     *((f"service_templates/{tree}/{name}.conf", partial(_template, name, tree)) for name in TEMPLATES for tree in TREES),
     *((f"docs/templates/{name}.md", partial(_values, name)) for name in TEMPLATES),

@@ -32,7 +32,9 @@ from osvc_ha.project.translate.project import make_allowed_name
 @click.command("folder")
 @click.argument("source", type=click.Path(exists=True, file_okay=False, resolve_path=True))
 @shape.service
-@click.option("--replicate", "way", default=folders.AUTO, show_default=True, metavar="WAY", help="auto, copies, snapshots, or drbd:SIZE.")
+@click.option(
+    "--replicate", "way", default=folders.AUTO, show_default=True, metavar="WAY", help="auto, mirror, copies, snapshots, or drbd:SIZE."
+)
 @PATIENCE
 @shape.confirmed
 @shape.output
@@ -49,7 +51,9 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     path = full_path(service)
     name = make_allowed_name(Path(source).name)
     if not (way == folders.AUTO or folders.WAY.fullmatch(way)) or not PATH.match(path):
-        raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, copies, snapshots or a size such as drbd:10G")
+        raise ConfigError(
+            f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, mirror, copies, snapshots or a size such as drbd:10G"
+        )
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
     orders = make_whole_orders(seconds, shape.progress())

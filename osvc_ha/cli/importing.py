@@ -50,7 +50,10 @@ command.add_command(one_folder)
 @click.argument("files", metavar="[FILE]...", nargs=-1)
 @FOLDER
 @click.option(
-    "--replicate", multiple=True, metavar="[NAME=]WAY", help="How folders move: auto, copies, snapshots, drbd:SIZE, or no. Default: auto."
+    "--replicate",
+    multiple=True,
+    metavar="[NAME=]WAY",
+    help="How folders move: auto, mirror, copies, snapshots, drbd:SIZE, or no. Default: auto.",
 )
 @click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")

@@ -19,10 +19,12 @@ FENCED_FILE = "stopped-without-agent"
 LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711
-# The methods of a replicated folder, and where the second mounts its file system in that directory.
+# The methods of a replicated folder, and where two of them mount their file systems in that directory.
 COPIES = "copies"
 SNAPSHOTS = "snapshots"
+MIRROR = "mirror"
 SNAPSHOT_DISK = "btrfs"
+MIRROR_DISK = "ext4"
 # The kernel shrinks no btrfs below so many bytes.
 SMALLEST_IMAGE = 256 * 2**20
 OLDEST_TRAEFIK = (2, 11)

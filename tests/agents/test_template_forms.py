@@ -55,7 +55,17 @@ FORMS = {
     "volume-drbd": ((DISK, 2),),
     "volume-glusterfs": (("--env device=n1:/v0 --env backup_servers='n2 n3'", 3),),
 }
-FAILOVER = {"app", "dns", "folder-copies", "folder-drbd", "folder-snapshots", "ingress-vip", "postgres-drbd", "volume-drbd"}
+FAILOVER = {
+    "app",
+    "dns",
+    "folder-copies",
+    "folder-drbd",
+    "folder-mirror",
+    "folder-snapshots",
+    "ingress-vip",
+    "postgres-drbd",
+    "volume-drbd",
+}
 
 
 @pytest.fixture(scope="module")

@@ -33,7 +33,7 @@ RISK = "risk"
 UNCHECKED = "unchecked"
 MOST_NAMED = 5
 LAST_SECONDS = "so a power cut loses its last seconds"
-TO_DRBD = "use DRBD, if that is too much: docs/folders.md"
+TO_DRBD = "use a mirror, if that is too much: docs/folders.md"
 TOGETHER = "keep the database in the folder's snapshots, if that matters more than its last seconds: docs/folders.md"
 # Trait of a Profile -> the cause, and the edit to make. {0} is the trait's entry.
 TRAITS = {
@@ -316,7 +316,7 @@ def _find_trait_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
     if {*forecast.running[path]} >= {*forecast.cluster.alive()}:
         # Each node's engine has an instance of its own.
         profile = profile._replace(socket=())
-    if profile.snapshots and profile.folders and not any(map(forecast.is_local, profile.folders)):
+    if (profile.snapshots or profile.mirror) and profile.folders and not any(map(forecast.is_local, profile.folders)):
         profile = profile._replace(stores=())
     for trait, (cause, change) in TRAITS.items():
         for entry in getattr(profile, trait):

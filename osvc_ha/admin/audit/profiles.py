@@ -10,7 +10,7 @@ from typing import NamedTuple
 from osvc_ha.admin.operations.folders import data_of
 from osvc_ha.cluster.bindings import beside
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
-from osvc_ha.cluster.conventions import SNAPSHOTS
+from osvc_ha.cluster.conventions import MIRROR, SNAPSHOTS
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import BY_SYSTEM, KINDS
@@ -81,6 +81,7 @@ class Profile(NamedTuple):
     no_relay: Names = ()
     copies: Names = ()
     snapshots: Names = ()
+    mirror: Names = ()
     flags: Names = ()
     no_repository: Names = ()
     no_silence: Names = ()
@@ -127,8 +128,7 @@ def _find_system_traits(service: Object, rid: str, system: str) -> Traits:
         directory = keyword("directory")
         mount = f"{directory.rstrip('/')}/data" if directory else data_of(service.path)
         yield "mounts", mount
-        method = SNAPSHOTS if keyword("method") == SNAPSHOTS else "copies"
-        yield method, rid
+        yield keyword("method") if keyword("method") in (SNAPSHOTS, MIRROR) else "copies", rid
     if system == "patroni" and not keyword("etcd_hosts"):
         yield "etcd", beside(service.path, keyword("etcd") or "etcd")
     if system == "patroni" and not is_on(service, {"on": keyword("synchronous")}, "on", True):

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.agents.orders import AT_ONCE, Orders
-from osvc_ha.cluster.conventions import COPIES, OPEN_FOLDER, SNAPSHOT_DISK, SNAPSHOTS
+from osvc_ha.cluster.conventions import COPIES, MIRROR, MIRROR_DISK, OPEN_FOLDER, SNAPSHOT_DISK, SNAPSHOTS
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
@@ -110,7 +110,7 @@ class Filling:
         with suppress(Unreached):
             if way_of(self.folder) == SNAPSHOTS:
                 return peer.ask(node_files.read_used_bytes, f"{directory}/{SNAPSHOT_DISK}")
-            return sum(peer.ask(node_files.measure_trees, [directory]).values())
+            return sum(peer.ask(node_files.measure_trees, [directory], [f"{directory}/{MIRROR_DISK}"]).values())
         return 0
 
     def find_newer_files(self, node: str) -> Iterator[str]:
@@ -133,11 +133,12 @@ class Filling:
             self.await_standbys()
         elif way_of(self.folder) == COPIES and not (service and way_of(service.config)):
             self._copy(cluster.alive())
-        elif way_of(self.folder) == SNAPSHOTS and not (service and way_of(service.config)):
+        elif way_of(self.folder) in (SNAPSHOTS, MIRROR) and not (service and way_of(service.config)):
             others = [node for node in cluster.alive() if node != cluster.local]
-            with load_copies().lend_snapshots(self.path, cluster.local, others, self._orders.host):
+            with load_copies().lend_folder(self.path, way_of(self.folder), cluster, self._orders.host):
                 self._copy([cluster.local])
-                self._orders.say(f"{self.path}: sending the snapshot to {', '.join(others) or 'no other node'}")
+                if way_of(self.folder) == SNAPSHOTS:
+                    self._orders.say(f"{self.path}: sending the snapshot to {', '.join(others) or 'no other node'}")
             self._begun = dict.fromkeys(cluster.alive(), self._begun[cluster.local])
 
     def _close_directory(self, node: str) -> None:
@@ -204,6 +205,9 @@ class Filling:
         service = cluster.object(self.path)
         active = next(iter(service.placed()), None)
         lacking = [node for node in service.scope if node != active and node in cluster.alive()]
+        if way_of(service.config) == MIRROR and active and lacking:
+            # Only one of them gets a copy, and the active node knows when.
+            lacking = [active]
 
         def have_files() -> bool:
             if active and way_of(service.config) in SENT:
@@ -215,9 +219,11 @@ class Filling:
         def await_files() -> None:
             if not orders.host.wait(have_files, orders.seconds, 1.0):
                 remedy = f"see `osvc-ha status {self.path}`, or raise --within"
-                raise NotConverged(f"{self.path}: {', '.join(lacking)} lacks the files after {orders.seconds:g} s; {remedy}")
+                who = "its partner" if active in lacking else ", ".join(lacking)
+                raise NotConverged(f"{self.path}: {who} lacks the files after {orders.seconds:g} s; {remedy}")
 
-        orders.say(f"{self.path}: waiting for the copies on {', '.join(lacking) or 'no other node'}")
+        awaited = "its second copy" if active in lacking else f"the copies on {', '.join(lacking) or 'no other node'}"
+        orders.say(f"{self.path}: waiting for {awaited}")
         self._show_progress(await_files, tuple(lacking))
 
     def _refuse_failed_senders(self, active: str, standbys: Sequence[str]) -> None:

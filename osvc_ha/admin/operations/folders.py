@@ -1,4 +1,4 @@
-"""Gives a service a replicated folder, from one of three templates, or takes it away. Pure."""
+"""Gives a service a replicated folder, from one of four templates, or takes it away. Pure."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ import re
 from collections.abc import Mapping
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
-from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
+from osvc_ha.cluster.conventions import COPIES, MIRROR, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.imported import FOLDERS
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.planner.errors import ConfigError
 
-WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|drbd:[1-9][0-9]{{0,5}}[MGT]")
-# The ways in which the active node sends its changes. AUTO lets an import choose between them.
-SENT = (COPIES, SNAPSHOTS)
+WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|{MIRROR}|drbd:[1-9][0-9]{{0,5}}[MGT]")
+# The methods of the system `folder`, with which a service may run on every node. AUTO lets an import choose.
+SENT = (COPIES, SNAPSHOTS, MIRROR)
 AUTO = "auto"
-TEMPLATES = ("folder-copies", "folder-snapshots", "folder-drbd")
+TEMPLATES = ("folder-copies", "folder-snapshots", "folder-mirror", "folder-drbd")
 DRIVERS = "app#0drivers"
 
 
@@ -30,8 +30,9 @@ def way_of(config: Sections) -> str:
     keys = config.get("fs#0folder")
     if keys is None:
         return ""
-    if keys.get("method") == SNAPSHOTS or f"method={SNAPSHOTS}" in keys.get("blocking_pre_start", ""):
-        return SNAPSHOTS
+    for method in (SNAPSHOTS, MIRROR):
+        if keys.get("method") == method or f"method={method}" in keys.get("blocking_pre_start", ""):
+            return method
     return f"drbd:{env.get('size')}" if "minor" in env else COPIES
 
 

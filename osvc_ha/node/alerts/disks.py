@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from osvc_ha.cluster.conventions import MIRROR_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.mounts import plain
 from osvc_ha.node.alerts.findings import DISK, Finding
@@ -25,8 +26,9 @@ def measure_disks(host: Host) -> dict[str, int]:
     """Map the mount point of each local disk to the percent in use, of its blocks or its inodes."""
     points: dict[str, str] = {}
     for device, point, kind, options, *_ in (line.split() for line in (host.read(MOUNTS, lossy=True) or "").splitlines()):
-        # The file of a folder by snapshots grows by itself, on a disk that is measured.
-        is_disk = kind in LOCAL and not device.startswith("/dev/loop")
+        # The file of a folder by snapshots, or of a mirror, grows by itself on a disk that is measured.
+        is_mirror = device.startswith("/dev/drbd") and point.endswith(f"/{MIRROR_DISK}")
+        is_disk = kind in LOCAL and not device.startswith("/dev/loop") and not is_mirror
         # The root of a container or an appliance may be of any kind.
         if (is_disk or point == "/") and "ro" not in options.split(","):
             points.setdefault(device, plain(point))

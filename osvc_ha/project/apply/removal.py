@@ -16,7 +16,7 @@ from osvc_ha.admin.operations.folders import way_of
 from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
 from osvc_ha.agents.service_login import Sec, kept_at
 from osvc_ha.cluster.bindings import bindings_of
-from osvc_ha.cluster.conventions import PURGED, SNAPSHOT_DISK, locate_carried, locate_folder
+from osvc_ha.cluster.conventions import MIRROR_DISK, PURGED, SNAPSHOT_DISK, locate_carried, locate_folder
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import ENABLE, discover
 from osvc_ha.cluster.networks import find_network, has_table
@@ -32,6 +32,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import answerable
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
 from osvc_ha.planner.records import Format
+from osvc_ha.plugins.copies import load_copies
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.containers import find_store_system, list_containers
 from osvc_ha.project.records import OF_DEPLOYS, locate_object, name_key, read_document, store_values
@@ -89,8 +90,8 @@ def list_data(service: Object) -> Iterator[str]:
 
 
 def measure_data(paths: Sequence[str], orders: Orders) -> list[Left]:
-    """Return those of these paths that each node has. Of a folder by snapshots, the file with its file system counts."""
-    mounted = [f"{path}/{SNAPSHOT_DISK}" for path in paths]
+    """Return those of these paths that each node has. Of a folder with a file system of its own, that file counts."""
+    mounted = [f"{path}/{disk}" for path in paths for disk in (SNAPSHOT_DISK, MIRROR_DISK)]
 
     def measure(node: str) -> list[Left]:
         sizes = orders.reach(node, LONGEST).ask(node_files.measure_trees, paths, mounted)
@@ -239,6 +240,7 @@ def set_aside(host: Host, moves: Mapping[str, str]) -> None:
         disk = f"{old}/{SNAPSHOT_DISK}"
         if os.path.ismount(disk):
             node_files.run_program(["umount", disk], host)
+        load_copies().detach_mirror(old, host)
         host.remove_directory(Path(old))
         if os.path.exists(old):
             node_files.close_folder(host, Path(new).parent)

@@ -155,7 +155,7 @@ def choose_containers(project: Project, choices: Choices, report: list[Entry]) -
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
     for _, _, way in ways:
         if way not in ("no", AUTO) and not WAY.fullmatch(way):
-            raise ConfigError(f"--replicate {way}: write auto, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
+            raise ConfigError(f"--replicate {way}: write auto, mirror, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
     for name, profile in project.inactive.items():
         report.append(Entry(f"services.{name}", REFUSED, f"its profile is not active; add {choices.advise('profile', profile)}"))
     for name, fields in list(services.items()):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from osvc_ha.admin.operations.folders import AUTO
+from osvc_ha.cluster.conventions import MIRROR
 from osvc_ha.planner.errors import ConfigError
 
 from .groups import Group
@@ -103,7 +104,7 @@ def _explain_one(name: str, group: Group, result: Import) -> str:
 
 
 def _warn_of_parted_data(result: Import) -> Iterator[str]:
-    for group in (group for group in result.groups if group.way and not any(map(is_server, group.containers))):
+    for group in (group for group in result.groups if group.way not in (None, MIRROR) and not any(map(is_server, group.containers))):
         for server in (one for other in group.needs if other.way for one in other.containers if is_server(one)):
             option = result.choices.advise("together", f"{group.containers[-1].name},{server.name}")
             yield f"after a power cut, {server.name} may name a file that {group.name} lacks; {option} puts both into one snapshot"

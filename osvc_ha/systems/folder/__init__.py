@@ -1,4 +1,4 @@
-"""A folder follows its service: the active node sends each change to the others within seconds, as copies or snapshots."""
+"""A folder follows its service: as a mirror with each write on two nodes, or within seconds as copies or snapshots."""
 
 from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, Reporting, Requirements, System
 

@@ -1,4 +1,4 @@
-"""The keywords of a folder that is replicated by copies or by snapshots. Pure."""
+"""The keywords of a folder that is replicated by copies, by snapshots or as a mirror. Pure."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
+from osvc_ha.cluster.conventions import COPIES, MIRROR, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
@@ -27,7 +27,12 @@ class Config:
         "/var/lib/osvc_ha/folders/<namespace>.<service>",
         derived=True,
     )
-    method: str = keyword.choice("copies: file by file, with rsync. snapshots: all files of one moment, with btrfs.", COPIES, SNAPSHOTS)
+    method: str = keyword.choice(
+        "copies: file by file, with rsync. snapshots: all files of one moment, with btrfs. mirror: each write on two nodes, with DRBD.",
+        COPIES,
+        SNAPSHOTS,
+        MIRROR,
+    )
     interval: float = keyword.seconds("Seconds between two copies. After a slow copy, the pause is as long as that copy took.", 2, 1, 3600)
     max_age: float = keyword.seconds(
         "A start is refused on a copy that is older and may lack writes. The failover's own time counts. 0: any age or lag.",
@@ -36,6 +41,10 @@ class Config:
         31_536_000,
     )
     rescan: float = keyword.seconds("Seconds between two comparisons of all files, which find writes through mmap.", 600, 1, 86400)
+    partner_timeout: float = keyword.seconds("Seconds after which another node takes the place of a mirror's lost partner.", 30, 5, 86400)
+    headroom: int = keyword.number(
+        "MB by which a mirror grows ahead of its files. No one write or fallocate may be larger.", 2048, 128, 2**20
+    )
     allow_start_alone: bool = keyword.flag(
         "true: start without a majority, and without the node that wrote last. For a disaster, and to be taken back."
     )
@@ -54,6 +63,11 @@ class Config:
     def by_snapshots(self) -> bool:
         """Is its method that of snapshots?"""
         return self.method == SNAPSHOTS
+
+    @property
+    def is_mirror(self) -> bool:
+        """Is its method that of a mirror?"""
+        return self.method == MIRROR
 
     def runtime(self, name: str) -> Path:
         """Return one of the files named above."""

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import SNAPSHOTS
+from osvc_ha.cluster.addresses import addresses_of
+from osvc_ha.cluster.conventions import MIRROR, SNAPSHOTS
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.copies import Copies
 
 from .client.activation import activate
 from .client.answers import answer_questions, make_receiver
+from .client.disk import MIRROR_RECORD
 from .client.link import LONGEST, Link
 from .client.methods import load_method
 from .client.trial import try_sending
@@ -31,6 +34,8 @@ def _ask_node(config: Config, word: str, node: str, host: Host) -> Record:
 
 def _read_age(path: str, method: str, node: str, host: Host) -> float | None:
     record = _ask_node(parse({"path": path, "method": method}), "show", node, host)
+    if method == MIRROR:
+        return 0.0 if len(record.pairing.holders) > 1 else None
     return record.age if record.copy else None
 
 
@@ -39,10 +44,12 @@ def _locate_report(path: str, standby: str) -> Path:
 
 
 @contextmanager
-def _lend_snapshots(path: str, local: str, peers: Sequence[str], host: Host) -> Iterator[None]:
+def _lend_folder(path: str, method: str, cluster: Cluster, host: Host) -> Iterator[None]:
     # What an earlier try has left is replaced, however old it is.
-    config = replace(parse({"path": path, "method": SNAPSHOTS}), max_age=0.0, final_timeout=LONGEST)
-    desired = Desired(Verb.START, config, local, tuple(peers), tuple(peers), tuple(peers))
+    config = replace(parse({"path": path, "method": method}), max_age=0.0, final_timeout=LONGEST)
+    peers = tuple(node for node in cluster.alive() if node != cluster.local)
+    addresses = addresses_of(cluster, cluster.alive()) if config.is_mirror else {}
+    desired = Desired(Verb.START, config, cluster.local, peers, peers, peers, addresses=addresses)
     try:
         activate(desired, host)
         yield
@@ -55,4 +62,12 @@ def _abandon_snapshots(path: str, directory: str, node: str, host: Host) -> tupl
     return _ask_node(parse({"path": path, "directory": directory, "method": SNAPSHOTS}), "abandon", node, host).aside
 
 
-COPIES = Copies(answer_questions, try_sending, _read_age, _locate_report, _lend_snapshots, _abandon_snapshots)
+def _detach_mirror(directory: str, host: Host) -> None:
+    namespace, _, name = Path(directory).name.partition(".")
+    if Path(directory, MIRROR_RECORD).exists() and name:
+        config = parse({"path": f"{namespace}/svc/{name}", "directory": directory, "method": MIRROR})
+        load_method(config).deactivate(config, host)
+        load_method(config).open_disk(config, host).detach()
+
+
+COPIES = Copies(answer_questions, try_sending, _read_age, _locate_report, _lend_folder, _abandon_snapshots, _detach_mirror)

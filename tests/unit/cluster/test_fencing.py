@@ -79,7 +79,7 @@ def test_a_daemon_that_ends_does_not_take_the_duty_with_it():
 
 
 @pytest.mark.parametrize("agent", ["2.1", "3"])
-@pytest.mark.parametrize("folder", ["", "folder-copies", "folder-snapshots", "folder-drbd"])
+@pytest.mark.parametrize("folder", ["", "folder-copies", "folder-snapshots", "folder-mirror", "folder-drbd"])
 def test_an_application_of_the_templates_is_paused(agent, folder):
     """With an address of its own it has to be stopped."""
     config = {}

@@ -1,6 +1,6 @@
 """All I/O of a folder. A start is ``activation``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``.
 
-The package ``snapshots`` has the parts that differ for that method.
+The packages ``snapshots`` and ``mirror`` have the parts that differ for those methods.
 """
 
 from __future__ import annotations
@@ -30,4 +30,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
     from .activation import activate
 
     method = load_method(config)
-    {"activate": activate, "send": method.send, "finish": method.finish}[step.do](step.context, host)
+    if step.do == "detach":
+        method.open_disk(config, host).detach()
+    else:
+        {"activate": activate, "send": method.send, "finish": method.finish}[step.do](step.context, host)

@@ -21,6 +21,10 @@ def make_receiver(config: Config, host: Host) -> Receiver:
         from .snapshots.receiver import SnapshotReceiver
 
         return SnapshotReceiver(config, host)
+    if config.is_mirror:
+        from .mirror.receiver import MirrorReceiver
+
+        return MirrorReceiver(config, host)
     return CopyReceiver(config, host)
 
 

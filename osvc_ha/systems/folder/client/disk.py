@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from osvc_ha.cluster.conventions import OPEN_FOLDER, SNAPSHOT_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.records import DamagedRecord, Format
 from osvc_ha.systems.folder.config import ORDERS, Config
@@ -26,6 +27,7 @@ SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
 OPEN = OPEN_FOLDER
 CLOSED = 0o710
+MIRROR_RECORD = "mirror.json"
 
 
 def name_aside() -> str:
@@ -100,16 +102,27 @@ class Disk:
         try:
             own_folder(self._home, "", OPEN)
             with self._host.lock(self._home / "lock", SECONDS):
+                self._refuse_mirror()
                 self._recover()
                 yield self.read()
         except OSError as error:
             raise ApplyError(f"{error.filename or self._home}: {error.strerror or error}") from error
 
+    def _refuse_mirror(self) -> None:
+        if not self.config.is_mirror and (self._home / MIRROR_RECORD).exists():
+            raise ApplyError(f"{self._home} belongs to a mirror; set method=mirror")
+
     def _recover(self) -> None:
+        self._refuse_snapshots()
+        self._replay()
+
+    def _refuse_snapshots(self) -> None:
         if os.path.ismount(disk := self._home / SNAPSHOT_DISK) or disk.with_suffix(".img").exists():
             remedy = f"set method=snapshots, and run `osvc-ha unreplicate {self.config.path}` for a plain folder"
             raise ApplyError(f"{self._home} has its files in snapshots; {remedy}")
-        self._replay()
+
+    def detach(self) -> None:
+        """Free what the kernel holds of this folder. Copies are plain files."""
 
     def verify(self) -> None:
         """Look for damage before a start. Copies have no checksums."""
@@ -117,6 +130,26 @@ class Disk:
     def open_data(self, record: Record) -> None:
         """Let the application use this node's copy."""
         self.config.data.mkdir(exist_ok=True)
+
+    def has_plain_data(self) -> bool:
+        """Is ``data`` a directory with files, and no link into a file system of ours?"""
+        return not self.config.data.is_symlink() and bool(self._host.names(self.config.data))
+
+    def link_data(self, live: Path) -> None:
+        """Make ``data`` a link. While nothing is mounted it leads nowhere, so no program writes beside the folder."""
+        data = self.config.data
+        if self.has_plain_data():
+            self._move_aside(data)
+        elif not data.is_symlink() and data.exists():
+            data.rmdir()
+        if not data.is_symlink():
+            data.symlink_to(live.relative_to(self._home))
+            sync_folder(self._home)
+
+    def _move_aside(self, entry: Path) -> None:
+        self._aside.mkdir(0o700, exist_ok=True)
+        (target := self._aside / name_aside()).mkdir()
+        self._host.move(entry, target / entry.name)
 
     def admit_users(self, admitted: bool) -> None:
         """Open or close the directory to the node's users, who could run a container's setuid file. A mode that is not ours stays."""

@@ -81,7 +81,7 @@ class Link:
             words = (line or self._read_errors()).decode(errors="replace").strip().rpartition("\n")[2]
             raise ApplyError(f"{self.node}: {words or 'the connection has ended'}")
         # The socket is ssh's, so the kernel cannot be asked. These questions cost the receiver next to nothing.
-        if self._logged_in and word in ("show", "begin", "confirm"):
+        if self._logged_in and word in ("show", "begin", "confirm", "note"):
             distance.note(self.node, self.host.monotonic() - began)
         self._logged_in = True
         answer = json.loads(line)

@@ -1,4 +1,4 @@
-"""Chooses between copies and snapshots. Each method is loaded only where it is used."""
+"""Chooses between copies, snapshots and a mirror. Each method is loaded only where it is used."""
 
 from __future__ import annotations
 
@@ -38,4 +38,8 @@ def load_method(config: Config) -> Method:
         from .snapshots import process as of_snapshots
 
         return of_snapshots
+    if config.is_mirror:
+        from .mirror import process as of_mirror
+
+        return of_mirror
     return process

@@ -18,10 +18,10 @@ from .link import Link
 from .methods import load_method
 
 
-class Receiver(ABC):
-    """Answers what both methods share. Each of ``words`` is a method."""
+class Receiver:
+    """Answers what all methods share. Each of ``words`` is a method."""
 
-    words: tuple[str, ...] = ("show", "release", "promise", "give")
+    words: tuple[str, ...] = ("show", "release", "promise")
 
     def __init__(self, config: Config, host: Host) -> None:
         self._config = config
@@ -57,6 +57,15 @@ class Receiver(ABC):
         with self._obeying(term):
             pass
 
+    def close(self) -> None:
+        """Free the room of an unfinished transfer, which may have filled the disk."""
+
+
+class SendingReceiver(Receiver, ABC):
+    """Can also send its whole copy."""
+
+    words: tuple[str, ...] = (*Receiver.words, "give")
+
     def give(self, term: Sequence[Any]) -> None:
         """Send this node's copy to the node that is starting."""
         with self._obeying(term) as record, closing(Link(Term(*term).writer, self._config, self._host)) as link:
@@ -68,15 +77,11 @@ class Receiver(ABC):
     def send_once(self, link: Link, term: Term, copy: Copy, age: float) -> None:
         """Send the copy of a folder that nobody writes to."""
 
-    @abstractmethod
-    def close(self) -> None:
-        """Free the room of an unfinished transfer, which may have filled the disk."""
 
-
-class CopyReceiver(Receiver):
+class CopyReceiver(SendingReceiver):
     """Takes copies."""
 
-    words = (*Receiver.words, "begin", "prepare", "commit")
+    words = (*SendingReceiver.words, "begin", "prepare", "commit")
 
     def __init__(self, config: Config, host: Host) -> None:
         super().__init__(config, host)

@@ -78,7 +78,7 @@ class Report:
 
     def _write(self, error: str) -> None:
         if error != self._error:
-            LOG.warning("%s on %s: %s", self._path, self._node, error or "its copy is current again")
+            LOG.warning("%s on %s: %s", self._path, self._node, error or "all is well again")
         self._error = error
         worst = max((lag for _, lag in self._lags), default=0.0)
         report = Sent(self._current, worst, error, self.failures, self.theirs.aside, tuple(self.theirs.warnings))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from contextlib import closing, suppress
 
-from osvc_ha.cluster.conventions import SNAPSHOT_DISK
+from osvc_ha.cluster.conventions import MIRROR, SNAPSHOT_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.node_files import remove_trees
 from osvc_ha.machine.peers import Peer, answerable
@@ -15,16 +15,20 @@ from osvc_ha.systems.folder.state import Copy, Term
 
 from .answers import make_receiver
 from .link import Link
+from .receiver import SendingReceiver
 
 REMOVE_SECONDS = 20.0
 
 
 def try_sending(node: str, method: str, host: Host) -> str:
     """Return why a sender on this node would fail to reach that one; "" if it would not."""
+    if method == MIRROR:
+        return _try_asking(node, host)
     nonce = secrets.token_hex(4)
     config = parse({"path": _name_service(nonce), "method": method})
     term = Term(1, "", nonce)
     own = make_receiver(config, host)
+    assert isinstance(own, SendingReceiver)
     try:
         with own.disk.opened() as record, closing(Link(node, config, host)) as link:
             own.disk.open_data(record)
@@ -37,6 +41,20 @@ def try_sending(node: str, method: str, host: Host) -> str:
             with suppress(HaError):
                 peer.ask(remove_scratch_folder, nonce)
     return ""
+
+
+def _try_asking(node: str, host: Host) -> str:
+    """A mirror's first start is its trial, because that comes before any container is stopped. This finds what a node lacks."""
+    nonce = secrets.token_hex(4)
+    try:
+        with closing(Link(node, parse({"path": _name_service(nonce), "method": MIRROR}), host)) as link:
+            lack = link.ask("show").half.lack
+    except HaError as error:
+        return str(error).removeprefix(f"{node}: ")
+    finally:
+        with suppress(HaError):
+            Peer(node, False, host, REMOVE_SECONDS).ask(remove_scratch_folder, nonce)
+    return lack and f"{lack}. Or accept that a power cut loses the last seconds, with --replicate snapshots"
 
 
 @answerable

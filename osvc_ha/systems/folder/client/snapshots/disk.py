@@ -14,7 +14,6 @@ from pathlib import Path
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
-from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.folder.client.disk import Disk, name_aside
 from osvc_ha.systems.folder.client.link import LONGEST
@@ -154,11 +153,6 @@ class SnapshotDisk(Disk):
         if self.config.data.is_symlink():
             self.config.data.unlink()
 
-    def _move_aside(self, entry: Path) -> None:
-        self._aside.mkdir(0o700, exist_ok=True)
-        (target := self._aside / name_aside()).mkdir()
-        self._host.move(entry, target / entry.name)
-
     def _end_streams(self) -> None:
         """The `btrfs receive` of a node that has died would wait for hours."""
         for stream in processes.search(lambda found: found.argv[-1].startswith(f"{self.incoming}/"), self._host, ("btrfs",)):
@@ -184,34 +178,20 @@ class SnapshotDisk(Disk):
             btrfs.take_snapshot(self.snapshots / source, self.live, writable=True)
         elif not self.live.exists():
             self._create_live()
-        self._link_data()
+        self.link_data(self.live)
 
     def _create_live(self) -> None:
         """It gets the files of a plain ``data``."""
         draft = self.make_incoming() / LIVE
         btrfs.create_subvolume(draft)
         draft.chmod(0o755)
-        if self._has_plain_data():
+        if self.has_plain_data():
             with self.image.tended():
                 self._run("cp", "--archive", f"{self.config.data}/.", str(draft), seconds=LONGEST)
         btrfs.sync_all(self.image.root)
         draft.rename(self.live)
         draft.parent.rmdir()
         btrfs.sync_all(self.image.root)
-
-    def _has_plain_data(self) -> bool:
-        return not self.config.data.is_symlink() and bool(self._host.names(self.config.data))
-
-    def _link_data(self) -> None:
-        """While nothing is mounted the link leads nowhere, so no program writes beside the folder."""
-        data = self.config.data
-        if self._has_plain_data():
-            self._move_aside(data)
-        elif not data.is_symlink() and data.exists():
-            data.rmdir()
-        if not data.is_symlink():
-            data.symlink_to(self.live.relative_to(self._home))
-            sync_folder(self._home)
 
     def make_incoming(self, name: str = "own") -> Path:
         """Return a new directory for one subvolume."""
@@ -260,7 +240,7 @@ class SnapshotDisk(Disk):
         if self.live.exists():
             self._retire_live(copy)
             btrfs.sync_all(self.image.root)
-        self._link_data()
+        self.link_data(self.live)
         self.write(Record(copy, before.promised, age=age))
 
     def _retire_live(self, successor: Copy) -> None:

@@ -2,25 +2,18 @@
 
 from __future__ import annotations
 
-import fcntl
-import json
-import os
-import sys
 from collections.abc import Mapping
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 from osvc_ha.host import Host
-from osvc_ha.machine.accounts import own_folder, plain_environment
-from osvc_ha.machine.daemon import KEEPER
-from osvc_ha.machine.freezer import LONGEST_PAUSE
 from osvc_ha.machine.lazy_log import LazyLog
-from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.folder.client.link import Link
-from osvc_ha.systems.folder.client.process import LACKING, START_SECONDS, become_standby
-from osvc_ha.systems.folder.config import FINISH, ORDERS, Config
+from osvc_ha.systems.folder.client.process import LACKING, become_standby
+from osvc_ha.systems.folder.client.shared_sender import SharedSender, read_peers
+from osvc_ha.systems.folder.config import FINISH, Config
 from osvc_ha.systems.folder.state import Copy, Desired
 
 from .disk import SnapshotDisk
@@ -28,13 +21,7 @@ from .pausing import resume_writers
 from .stream import Stream
 
 LOG = LazyLog("osvc_ha.folder")
-SENDER = f"{__package__}.sender"
-HOME = Path("/run/osvc_ha/snapshots")
-# FOLDERS has the orders of each folder. The sender holds a lock on RUNNING, and one on SENDING in each folder's runtime_dir.
-FOLDERS = HOME / "folders"
-RUNNING = HOME / "running"
-LOG_FILE = HOME / "log"
-SENDING = "sending"
+SENDER = SharedSender("snapshots", f"{__package__}.sender", Path("/run/osvc_ha/snapshots"))
 
 
 def open_disk(config: Config, host: Host) -> SnapshotDisk:
@@ -42,65 +29,29 @@ def open_disk(config: Config, host: Host) -> SnapshotDisk:
     return SnapshotDisk(config, host)
 
 
-def _is_locked(path: Path) -> bool:
-    with suppress(FileNotFoundError), path.open("rb") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return True
-    return False
-
-
-def _read_peers(config: Config, host: Host) -> list[str]:
-    return list(json.loads(host.read(config.runtime(ORDERS)) or "{}").get("peers", ()))
-
-
 def find_senders(config: Config, host: Host) -> dict[str, int]:
     """Return the standbys, if the sender has this folder."""
-    return dict.fromkeys(_read_peers(config, host), 0) if _is_locked(config.runtime(SENDING)) else {}
-
-
-def _name_orders(config: Config) -> str:
-    return config.runtime_dir.strip("/").replace("/", "%")
+    return SENDER.find_standbys(config, host)
 
 
 def send(desired: Desired, host: Host) -> None:
-    """Have the sender begin anew with this folder. The first folder starts that process."""
-    config = desired.config
-    pid = 0
-    _take_back(config, host)
-    host.replace(config.runtime(ORDERS), desired.orders, 0o600)
-    own_folder(FOLDERS, "")
-    logs = Logs(host, LOG_FILE)
-    # A new name each time, so that the sender cannot miss that the earlier orders were taken back.
-    host.replace(FOLDERS / f"{_name_orders(config)}@{os.urandom(4).hex()}", desired.orders, 0o600)
-
-    def is_sending() -> bool:
-        nonlocal pid
-        if not _is_locked(RUNNING) and not (pid and host.alive(pid)):
-            # Each thread would get a heap of its own.
-            variables = {**plain_environment("root"), "MALLOC_ARENA_MAX": "1"}
-            pid = host.launch((*KEEPER, sys.executable, "-I", "-m", SENDER), LOG_FILE, variables)
-        return _is_locked(config.runtime(SENDING))
-
-    if not host.wait(is_sending, START_SECONDS):
-        raise ApplyError(f"the sender of snapshots has not begun within {START_SECONDS:g} s: {logs.last_words()}")
+    """Have the sender begin anew with this folder."""
+    _take_back(desired.config, host)
+    SENDER.hand_over(desired, host)
 
 
 def _take_back(config: Config, host: Host) -> None:
-    for name in (name for name in host.names(FOLDERS) if name.rpartition("@")[0] == _name_orders(config)):
-        host.remove(FOLDERS / name)
-    is_free = host.wait(lambda: not _is_locked(config.runtime(SENDING)), 2 * LONGEST_PAUSE)
-    resume_writers(config, host)
-    if not is_free:
-        raise ApplyError(f"the sender of snapshots still works on {config.directory}; check this node's disk, and see {LOG_FILE}")
+    try:
+        SENDER.take_back(config, host)
+    finally:
+        resume_writers(config, host)
 
 
 def finish(desired: Desired, host: Host) -> None:
     """Send the last snapshot. Without it the stop still succeeds, because the next start fetches this node's data."""
     config = desired.config
     disk = SnapshotDisk(desired.config, host)
-    nodes = desired.alive if desired.peers else _read_peers(config, host)
+    nodes = desired.alive if desired.peers else read_peers(config, host)
     try:
         host.replace(config.runtime(FINISH), "")
         with ExitStack() as stack:

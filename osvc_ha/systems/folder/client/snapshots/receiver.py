@@ -11,7 +11,7 @@ from typing import Any
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.systems.folder.client.link import Link
-from osvc_ha.systems.folder.client.receiver import Receiver
+from osvc_ha.systems.folder.client.receiver import SendingReceiver
 from osvc_ha.systems.folder.config import Config
 from osvc_ha.systems.folder.state import Copy, Term, copy_from
 
@@ -21,10 +21,10 @@ from .room import MB
 from .stream import Stream
 
 
-class SnapshotReceiver(Receiver):
+class SnapshotReceiver(SendingReceiver):
     """A round is ``offer``, a stream and ``take``. A round without changes is ``confirm``."""
 
-    words = (*Receiver.words, "confirm", "offer", "take", "abandon")
+    words = (*SendingReceiver.words, "confirm", "offer", "take", "abandon")
     disk: SnapshotDisk
 
     def __init__(self, config: Config, host: Host) -> None:

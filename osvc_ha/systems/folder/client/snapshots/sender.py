@@ -3,30 +3,25 @@
 from __future__ import annotations
 
 import json
-import logging
-import os
-import signal
 import threading
 import time
-from contextlib import ExitStack
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.systems.folder.client.line import Lines
 from osvc_ha.systems.folder.client.report import Report
+from osvc_ha.systems.folder.client.serving import serve_folders
+from osvc_ha.systems.folder.client.shared_sender import LOCK_SECONDS, SENDING
 from osvc_ha.systems.folder.config import config_from
 from osvc_ha.systems.folder.state import Copy
 
 from . import btrfs
 from .chain import Holdings, name_snapshot
 from .disk import SnapshotDisk
-from .line import Lines
 from .pausing import pause_writers, resume_writers
-from .process import FOLDERS, RUNNING, SENDING
+from .process import SENDER
 from .stream import Stream
 
-LOG = logging.getLogger("osvc_ha.folder")
-POLL_SECONDS = 0.2
-LOCK_SECONDS = 2.0
 LONGEST_REST = 600.0
 
 
@@ -130,44 +125,5 @@ class Folder:
         return copy, moment
 
 
-def serve_folders(host: Host) -> None:
-    """Send each folder that has its orders in FOLDERS."""
-    lines = Lines(host)
-    folders = dict[str, Folder | None]()
-    while wanted := {name for name in os.listdir(FOLDERS) if not name.startswith(".")}:
-        for name in folders.keys() - wanted:
-            if folder := folders.pop(name):
-                folder.end()
-        for name in wanted - folders.keys():
-            folders[name] = _begin_folder(name, lines, host)
-        time.sleep(POLL_SECONDS)
-    for folder in filter(None, folders.values()):
-        folder.end()
-
-
-def _begin_folder(name: str, lines: Lines, host: Host) -> Folder | None:
-    try:
-        folder = Folder((FOLDERS / name).read_text(), lines, host)
-    except (HaError, OSError) as error:
-        LOG.error("%s", error)
-        return None
-    threading.Thread(target=folder.run).start()
-    return folder
-
-
-def _restart(failure: threading.ExceptHookArgs) -> None:
-    """A thread that has ended would leave its standby behind without a word. The parent restarts this process after a signal."""
-    threading.__excepthook__(failure)
-    os.kill(os.getpid(), signal.SIGKILL)
-
-
 if __name__ == "__main__":
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
-    threading.excepthook = _restart
-    with ExitStack() as stack:
-        try:
-            stack.enter_context(Host().lock(RUNNING, 0.1))
-        except ApplyError:
-            # Another start was quicker.
-            raise SystemExit from None
-        serve_folders(Host())
+    serve_folders(SENDER, Folder)

@@ -32,7 +32,7 @@ class Line(Link):
         assert self._ssh.stdout
         while is_answer(line := self._ssh.stdout.readline()):
             if (number := json.loads(line).get("id")) is None:
-                line = b"its osvc_ha does not know snapshots; upgrade it"
+                line = b"its osvc_ha does not know this method; upgrade it"
                 break
             with suppress(KeyError):
                 self._waiting[number].put(line)

@@ -1,4 +1,4 @@
-"""Plans for a folder. Pure.
+"""Plans for a folder. Pure. ``mirror`` has the rules of that method.
 
 Each start begins a term. The nodes that answer promise to take nothing from an earlier term, and the start goes on from the newest of their
 copies. So a node that wrongly believes that it is active reaches no copy of the majority. A node that gets a copy which does not descend
@@ -14,12 +14,14 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from osvc_ha.cluster.addresses import addresses_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
+from osvc_ha.systems.folder.config import Config
+from osvc_ha.systems.folder.state import FINAL, Actual, Desired, Record, Standby
 
-from .config import Config
-from .state import FINAL, Actual, Desired, Record, Standby
+from . import mirror
 
 # No agent takes a node for lost sooner.
 QUIET_SECONDS = 4.0
@@ -47,16 +49,15 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     staying = [instance.node for instance in instances if not instance.leaving and not cluster.node(instance.node).held]
     # A daemon that has just returned reports no instance yet.
     yielding = tuple(node for node in alive if node not in staying)
-    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding)
+    addresses = addresses_of(cluster, service.scope) if config.is_mirror and verb is Verb.START else {}
+    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding, addresses)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the steps. The other nodes are asked only by `activate`, so that a status costs no connection."""
     data = str(desired.config.data)
-    if desired.verb in (Verb.STOP, Verb.UNPROVISION) and (actual.record.active or actual.senders):
-        return (Step("finish", data, "OpenSVC stops the service, so the other nodes get the last changes", context=desired),)
     if desired.verb is not Verb.START:
-        return ()
+        return tuple(_plan_end(actual, desired))
     if not actual.record.active or actual.finishing:
         return (Step("activate", data, "OpenSVC starts the service, so this node needs the newest copy", context=desired),)
     if ended := [node for node in desired.peers if node not in actual.senders]:
@@ -66,20 +67,37 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     return ()
 
 
+def _plan_end(actual: Actual, desired: Desired) -> Iterator[Step]:
+    data = str(desired.config.data)
+    is_in_use = actual.record.active or actual.senders or actual.record.half.device.role == "Primary"
+    if desired.verb in (Verb.STOP, Verb.UNPROVISION) and is_in_use:
+        yield Step("finish", data, "OpenSVC stops the service, so the other nodes get the last changes", context=desired)
+    if desired.verb is Verb.UNPROVISION and actual.record.half.port:
+        yield Step("detach", data, "OpenSVC removes the service, so DRBD lets go of its file", context=desired)
+
+
 def newest(records: Mapping[str, Record], local: str) -> str:
     """Return the node with the newest copy. Of equal ones, this node's needs no transfer."""
     copies = {node: (*record.copy[:2], node == local) for node, record in records.items() if record.copy}
     return max(copies, key=copies.__getitem__, default=local)
 
 
-def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desired: Desired) -> None:
-    """Raise UnsafePlan if this node must not become active. records: of the nodes that have answered. errors: of the others."""
-    config = desired.config
-    source = newest(records, desired.local)
+def refuse_second_writer(records: Mapping[str, Record], desired: Desired) -> None:
+    """Raise UnsafePlan if the folder is active on another node that runs the service."""
     for node, record in records.items():
         if record.active and node not in (desired.local, *desired.idle):
             refusal = StillWriting if node in desired.yielding else UnsafePlan
-            raise refusal(f"the folder is still active on {node}; stop {config.path} there first")
+            raise refusal(f"the folder is still active on {node}; stop {desired.config.path} there first")
+
+
+def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desired: Desired) -> None:
+    """Raise UnsafePlan if this node must not become active. records: of the nodes that have answered. errors: of the others."""
+    config = desired.config
+    refuse_second_writer(records, desired)
+    if config.is_mirror:
+        mirror.choose_source(records, errors, desired)
+        return
+    source = newest(records, desired.local)
     last = max(record.promised for record in records.values())
     copy = records[source].copy
     refuse_unheard(records, errors, desired, last.writer)
@@ -152,9 +170,7 @@ def notes(actual: Actual, desired: Desired) -> tuple[str, ...]:
 
 
 def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
-    for node, standby in actual.standbys.items():
-        if standby.error or (standby.behind or 0) > SLOW_SECONDS + 2 * desired.config.interval:
-            yield f"the copy on {node} is not current: {standby.error or 'the changes come faster than they are sent'}"
+    yield from mirror.list_warnings(actual, desired) if desired.config.is_mirror else _list_old_copies(actual, desired)
     nodes: Mapping[str, Record | Standby] = {desired.local: actual.record, **actual.standbys}
     for node, state in nodes.items():
         yield from (f"{node}: {warning}" for warning in state.warnings)
@@ -162,10 +178,18 @@ def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
             yield f"{node} has set aside files with writes that may be lost, in {' '.join(folders)}; take what you need, and delete that"
 
 
+def _list_old_copies(actual: Actual, desired: Desired) -> Iterator[str]:
+    for node, standby in actual.standbys.items():
+        if standby.error or (standby.behind or 0) > SLOW_SECONDS + 2 * desired.config.interval:
+            yield f"the copy on {node} is not current: {standby.error or 'the changes come faster than they are sent'}"
+
+
 def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
     """Return what the active node knows against each copy. ssh notices a cut connection too late, so the copy's age counts too."""
     if not actual.record.active:
         return ()
+    if desired.config.is_mirror:
+        return notes(actual, desired)
     living = {node: standby for node, standby in actual.standbys.items() if node in desired.alive}
     found = []
     for node, standby in living.items():
@@ -182,6 +206,8 @@ def risks(actual: Actual, desired: Desired) -> tuple[str, ...]:
 
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Return what a power cut of the active node would lose."""
+    if desired.config.is_mirror:
+        return (("copies", " ".join(actual.record.pairing.holders)),) if actual.record.pairing.holders else ()
     if not actual.record.active:
         return (("copy", f"from {actual.record.copy.term.writer}"),) if actual.record.copy else ()
     return tuple(

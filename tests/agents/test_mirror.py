@@ -1,0 +1,78 @@
+"""A Compose project with SQLite on a mirror, under the real agent and Docker, on nodes with their own kernels."""
+
+import pytest
+
+from osvc_ha import PROGRAM
+from tests.support.clusters.uml_docker import DockerLab
+from tests.support.runner.levels import why_not
+
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(3600), pytest.mark.skipif(bool(why_not("drbd")), reason=why_not("drbd") or "")]
+SERVICE = "notes/svc/app"
+SECONDS = 900
+PROJECT = r"""mkdir -p /root/notes/data /root/image/bin /root/image/www/cgi-bin; cd /root/image
+for file in /usr/bin/sqlite3 $(ldd /usr/bin/sqlite3 | grep -o '/[^ ]*'); do install -D $file .$file; done
+cp /bin/busybox bin; for name in sh httpd; do ln -sf busybox bin/$name; done
+printf '#!/bin/sh\necho\n/usr/bin/sqlite3 -cmd ".timeout 9000" /data/notes.db "INSERT INTO t VALUES ($QUERY_STRING)" && echo $QUERY_STRING\n' >www/cgi-bin/add
+printf '#!/bin/sh\necho\n/usr/bin/sqlite3 -cmd ".timeout 9000" /data/notes.db "SELECT n FROM t"\n' >www/cgi-bin/list
+chmod +x www/cgi-bin/*; echo notes >www/index.html
+tar -c . | docker import -c 'CMD ["httpd", "-f", "-h", "/www"]' - notes
+cd /root/notes; sqlite3 data/notes.db 'CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (0)'
+echo 'services: {app: {image: notes, restart: always, stop_signal: SIGKILL, ports: ["8080:80"], volumes: [./data:/data]}}' >compose.yaml
+docker-compose up --detach
+"""
+ASK = "busybox timeout 20 busybox wget -qO- http://{address}:8080/cgi-bin/{page}"
+CLIENT = "for n in $(seq {first} 9999999); do {ask} >>/ctl/confirmed; sleep 1; done"
+
+
+def read_confirmed(lab):
+    files = (node.shared / "confirmed" for node in lab.nodes.values())
+    return {int(word) for file in files if file.exists() for word in file.read_text().split()}
+
+
+def await_commits(lab):
+    before = len(read_confirmed(lab))
+    return lab.until("more commits", lambda: len(read_confirmed(lab)) - before >= 3, bool, SECONDS)
+
+
+def import_project(lab):
+    lab.sh("n1", f"set -e; {PROJECT}")
+    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --replicate mirror --yes 2>&1", 2 * SECONDS)
+    assert "with its files by mirror" in printed
+
+
+def await_two_copies(lab, asked):
+    """Return the node that runs the service."""
+
+    def find_protected():
+        running = [node for node, instance in lab.instances(asked, SERVICE).items() if (instance.avail, instance.state) == ("up", "idle")]
+        return [node for node in running if lab.nodes[node].alive and "ds:UpToDate/UpToDate" in lab.nodes[node].read("/proc/drbd")]
+
+    lab.until("two copies", find_protected, bool, SECONDS)
+    return find_protected()[0]
+
+
+def cut_power(lab, victim):
+    """A client on another node commits meanwhile, through that node's port."""
+    client = lab.nodes[next(name for name in reversed(lab.names) if name != victim)]
+    ask = ASK.format(address=client.address, page="add?$n")
+    loop = CLIENT.format(first=max(read_confirmed(lab), default=0) + 1000, ask=ask)
+    client.must(f"setsid sh -c '{loop}' >/dev/null 2>&1 & echo $! >/run/client.pid")
+    await_commits(lab)
+    lab.nodes[victim].kill()
+    await_commits(lab)
+    client.must("kill $(cat /run/client.pid)")
+    confirmed = read_confirmed(lab)
+    assert {0, *confirmed} <= set(map(int, client.must(ASK.format(address=client.address, page="list")).split()))
+    await_two_copies(lab, client.name)
+    lab.boot(victim)
+    lab.await_whole(SECONDS)
+
+
+def test_a_project_on_a_mirror_loses_no_commit_with_any_node(agent, bench):
+    """First the node that runs it, then each of the others."""
+    bench.clear()
+    with DockerLab(agent) as lab:
+        lab.make()
+        import_project(lab)
+        for victim in lab.names:
+            cut_power(lab, victim)

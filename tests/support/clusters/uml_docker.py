@@ -1,0 +1,40 @@
+"""The nodes of uml_agents.py with Docker and real ssh, and a large disk for the data of both."""
+
+import sys
+from pathlib import Path
+
+from tests.support.clusters.uml_agents import AgentLab
+from tests.support.folders.mirror_nodes import SSHD, make_ssh_files
+
+# This kernel lacks the families of nftables that iptables would use.
+FURNISH = f"""
+blkid /dev/ubda >/dev/null || mkfs.ext4 -qm0 -Eassume_storage_prezeroed=1 /dev/ubda
+mount --mkdir -o noatime /dev/ubda /srv/disk
+for name in osvc_ha docker; do mkdir -p /srv/disk/$name /var/lib/$name; mount --bind /srv/disk/$name /var/lib/$name; done
+mount --mkdir -t cgroup2 none /sys/fs/cgroup/unified
+mount --make-rshared /
+for name in iptables ip6tables; do for kind in "" -save -restore; do ln -sf $name-legacy$kind /usr/sbin/$name$kind; done; done
+ln -sf {Path(sys.executable).with_name("docker-compose")} /usr/local/bin/
+{SSHD}
+"""
+# The nodes' root is a chroot, out of which runc cannot pivot.
+DOCKER = "DOCKER_RAMDISK=1 setsid dockerd --log-level=warn >/var/log/dockerd.log 2>&1 &"
+
+
+class DockerLab(AgentLab):
+    memory, disk = 1536, 8192
+    poll_seconds = 2.0
+
+    def files(self, name):
+        files = super().files(name)
+        (self.directory / "ctl" / name / "disk/usr/bin/ssh").unlink()
+        return {**files, **make_ssh_files(self.directory), "furnish": files["furnish"] + FURNISH}
+
+    def start_daemons(self, name):
+        node = self.nodes[name]
+        node.must(DOCKER)
+        self.until(f"{name}: Docker", lambda: node.run("docker version", 120).code, (0).__eq__, 300)
+        super().start_daemons(name)
+
+    def sh(self, name, script, seconds=300):
+        return self.nodes[name].must(script, seconds)

@@ -1,0 +1,56 @@
+"""Programs for a node with a mirror: ``write FIRST PAUSE``, ``check``, and ``commit FOLDER JOURNAL COUNT``.
+
+``write`` commits rising numbers to SQLite, and closes one file for each without a sync. Each confirmed number goes to a file outside of
+the node, with the time at which its file was closed.
+"""
+
+import json
+import os
+import sqlite3
+import statistics
+import sys
+import time
+
+DATA = "/var/lib/osvc_ha/folders/prod.files/data"
+CONTENT = "x" * 5000
+
+
+def open_database(folder, journal="wal"):
+    database = sqlite3.connect(f"{folder}/{journal}.db", isolation_level=None)
+    database.executescript(f"PRAGMA journal_mode = {journal}; PRAGMA synchronous = full; CREATE TABLE IF NOT EXISTS t (n INTEGER)")
+    return database
+
+
+def write(first, pause):
+    database = open_database(DATA)
+    os.makedirs(f"{DATA}/files", exist_ok=True)
+    for number in range(int(first), 10**9):
+        database.execute("INSERT INTO t VALUES (?)", (number,))
+        with open(f"{DATA}/files/{number}", "w") as file:
+            file.write(CONTENT)
+        # Opened each time, because a close passes it on to the host.
+        with open("/ctl/confirmed", "a") as confirmed:
+            confirmed.write(f"{number} {time.time()}\n")
+        time.sleep(float(pause))
+
+
+def check():
+    database = open_database(DATA)
+    assert database.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+    files = [int(entry.name) for entry in os.scandir(f"{DATA}/files") if entry.stat().st_size == len(CONTENT)]
+    print(json.dumps([[number for (number,) in database.execute("SELECT n FROM t")], files]))
+
+
+def commit(folder, journal, count):
+    """Print the median seconds of a commit."""
+    database = open_database(folder, journal)
+    times = []
+    for number in range(int(count)):
+        began = time.monotonic()
+        database.execute("INSERT INTO t VALUES (?)", (number,))
+        times.append(time.monotonic() - began)
+    print(statistics.median(times))
+
+
+if __name__ == "__main__":
+    {"write": write, "check": check, "commit": commit}[sys.argv[1]](*sys.argv[2:])
