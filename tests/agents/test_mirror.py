@@ -12,15 +12,16 @@ SECONDS = 900
 PROJECT = r"""mkdir -p /root/notes/data /root/image/bin /root/image/www/cgi-bin; cd /root/image
 for file in /usr/bin/sqlite3 $(ldd /usr/bin/sqlite3 | grep -o '/[^ ]*'); do install -D $file .$file; done
 cp /bin/busybox bin; for name in sh httpd; do ln -sf busybox bin/$name; done
-printf '#!/bin/sh\necho\n/usr/bin/sqlite3 -cmd ".timeout 9000" /data/notes.db "INSERT INTO t VALUES ($QUERY_STRING)" && echo $QUERY_STRING\n' >www/cgi-bin/add
-printf '#!/bin/sh\necho\n/usr/bin/sqlite3 -cmd ".timeout 9000" /data/notes.db "SELECT n FROM t"\n' >www/cgi-bin/list
+page='#!/bin/sh\necho\n/usr/bin/sqlite3 -cmd ".timeout 9000" /data/notes.db %s\n'
+printf "$page" '"INSERT INTO t VALUES ($QUERY_STRING)" && echo $QUERY_STRING' >www/cgi-bin/add
+printf "$page" '"SELECT n FROM t"' >www/cgi-bin/list
 chmod +x www/cgi-bin/*; echo notes >www/index.html
-tar -c . | docker import -c 'CMD ["httpd", "-f", "-h", "/www"]' - notes
+tar -c . | docker import -c 'CMD ["httpd", "-f", "-p8080", "-h", "/www"]' - notes
 cd /root/notes; sqlite3 data/notes.db 'CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (0)'
-echo 'services: {app: {image: notes, restart: always, stop_signal: SIGKILL, ports: ["8080:80"], volumes: [./data:/data]}}' >compose.yaml
+echo 'services: {app: {image: notes, restart: always, stop_signal: SIGKILL, network_mode: host, volumes: [./data:/data]}}' >compose.yaml
 docker-compose up --detach
 """
-ASK = "busybox timeout 20 busybox wget -qO- http://{address}:8080/cgi-bin/{page}"
+ASK = "for node in n1 n2 n3; do busybox timeout 6 busybox wget -qO- http://$node:8080/cgi-bin/{page} && break; done"
 CLIENT = "for n in $(seq {first} 9999999); do {ask} >>/ctl/confirmed; sleep 1; done"
 
 
@@ -36,7 +37,7 @@ def await_commits(lab):
 
 def import_project(lab):
     lab.sh("n1", f"set -e; {PROJECT}")
-    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --replicate mirror --yes 2>&1", 2 * SECONDS)
+    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --replicate mirror --movable app --yes 2>&1", 2 * SECONDS)
     assert "with its files by mirror" in printed
 
 
@@ -52,9 +53,9 @@ def await_two_copies(lab, asked):
 
 
 def cut_power(lab, victim):
-    """A client on another node commits meanwhile, through that node's port."""
+    """A client on another node commits meanwhile."""
     client = lab.nodes[next(name for name in reversed(lab.names) if name != victim)]
-    ask = ASK.format(address=client.address, page="add?$n")
+    ask = ASK.format(page="add?$n")
     loop = CLIENT.format(first=max(read_confirmed(lab), default=0) + 1000, ask=ask)
     client.must(f"setsid sh -c '{loop}' >/dev/null 2>&1 & echo $! >/run/client.pid")
     await_commits(lab)
@@ -62,7 +63,7 @@ def cut_power(lab, victim):
     await_commits(lab)
     client.must("kill $(cat /run/client.pid)")
     confirmed = read_confirmed(lab)
-    assert {0, *confirmed} <= set(map(int, client.must(ASK.format(address=client.address, page="list")).split()))
+    assert {0, *confirmed} <= set(map(int, client.must(ASK.format(page="list"), 120).split()))
     await_two_copies(lab, client.name)
     lab.boot(victim)
     lab.await_whole(SECONDS)

@@ -63,6 +63,8 @@ import restores
 import second_day
 import shared_port
 import silent_node
+import mirror_commits
+import mirror_cuts
 import snapshot_costs
 import snapshot_cuts
 import snapshot_rounds
@@ -121,6 +123,8 @@ MODULES = (
     agent_drbd,
     folder_copies,
     folder_sqlite,
+    mirror_commits,
+    mirror_cuts,
     snapshot_costs,
     snapshot_cuts,
     snapshot_rounds,

@@ -24,11 +24,17 @@ def test_an_idle_mirror_writes_nothing(lab):
     """Although it asks the other nodes again and again."""
     lab.write("n1", f"{RESERVE}; sync")
     counts = "grep -o 'dw:[0-9]*' /proc/drbd; stat -c %y /var/lib/osvc_ha/folders/*/*"
-    before = [lab.sh(name, counts) for name in lab.names]
-    for _ in range(2):
-        told = lab.nodes["n1"].read("/run/osvc_ha/folders/prod.files/n2.report")
-        lab.expect("another question", lambda told=told: lab.nodes["n1"].read("/run/osvc_ha/folders/prod.files/n2.report") != told)
-    assert [lab.sh(name, counts) for name in lab.names] == before
+    report = "/run/osvc_ha/folders/prod.files/n2.report"
+
+    def is_quiet():
+        before = [lab.sh(name, counts) for name in lab.names]
+        for _ in range(2):
+            told = lab.nodes["n1"].read(report)
+            lab.expect("another question", lambda told=told: lab.nodes["n1"].read(report) != told)
+        return [lab.sh(name, counts) for name in lab.names] == before
+
+    # ext4 writes its last changes to their own places within half a minute.
+    assert any(is_quiet() for _ in range(4))
 
 
 def test_a_full_partner_is_replaced(lab):

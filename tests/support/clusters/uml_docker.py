@@ -6,7 +6,12 @@ from pathlib import Path
 from tests.support.clusters.uml_agents import AgentLab
 from tests.support.folders.mirror_nodes import SSHD, make_ssh_files
 
-# This kernel lacks the families of nftables that iptables would use.
+# This kernel lacks the families ip and inet of nftables. So iptables is the legacy one, and a project's network gets its tables without
+# rules: only containers in the host's network can be reached.
+NFT = r"""#!/bin/sh
+[ "$1" = -f ] || exec /usr/sbin/nft.real "$@"
+sed '/^    /d; s/table inet/table netdev/' | /usr/sbin/nft.real "$@"
+"""
 FURNISH = f"""
 blkid /dev/ubda >/dev/null || mkfs.ext4 -qm0 -Eassume_storage_prezeroed=1 /dev/ubda
 mount --mkdir -o noatime /dev/ubda /srv/disk
@@ -15,6 +20,7 @@ mount --mkdir -t cgroup2 none /sys/fs/cgroup/unified
 mount --make-rshared /
 for name in iptables ip6tables; do for kind in "" -save -restore; do ln -sf $name-legacy$kind /usr/sbin/$name$kind; done; done
 ln -sf {Path(sys.executable).with_name("docker-compose")} /usr/local/bin/
+test -e /usr/sbin/nft.real || mv /usr/sbin/nft /usr/sbin/nft.real; cp /ctl/etc/nft /usr/sbin/
 {SSHD}
 """
 # The nodes' root is a chroot, out of which runc cannot pivot.
@@ -28,7 +34,7 @@ class DockerLab(AgentLab):
     def files(self, name):
         files = super().files(name)
         (self.directory / "ctl" / name / "disk/usr/bin/ssh").unlink()
-        return {**files, **make_ssh_files(self.directory), "furnish": files["furnish"] + FURNISH}
+        return {**files, **make_ssh_files(self.directory), "nft": NFT, "furnish": files["furnish"] + FURNISH}
 
     def start_daemons(self, name):
         node = self.nodes[name]

@@ -95,6 +95,14 @@ class MirrorLab(Lab):
         """Return the nodes that have every write, as this one has recorded."""
         return json.loads(self.nodes[name].read(f"{FOLDERS}/prod.{service}/mirror.json") or '{"pairing": [0, 0, []]}')["pairing"][2]
 
+    def read_partner(self, name):
+        pair = json.loads(self.nodes[name].read(f"{HOME}/mirror.json"))["pairing"][3]
+        return next(node for node in (*pair, *self.names) if node != name)
+
+    def set_round_trip(self, seconds):
+        for name in self.alive():
+            self.sh(name, f"modprobe sch_netem; tc qdisc replace dev vec0 root netem delay {500 * seconds:g}ms")
+
     def await_holders(self, *holders, service="files"):
         """Wait until all living nodes have recorded these."""
         return self.expect(f"copies on {holders}", lambda: all(self.read_holders(name, service) == list(holders) for name in self.alive()))

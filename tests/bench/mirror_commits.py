@@ -1,0 +1,50 @@
+"""A commit in a mirror, against ext4 on plain DRBD.
+
+Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of 15 commits of
+SQLite. With a rollback journal each commit closes a file, which makes the mirror flush.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from stage import Say
+
+from osvc_ha.lab.report import Case
+from tests.support.folders.folder_nodes import DATA
+from tests.support.folders.mirror_nodes import FOLDERS, PROGRAMS, MirrorLab
+
+LEAST_RUNS = 3
+CASES = {
+    (milliseconds, journal): Case(f"SQLite with {title} in a mirror at {milliseconds} ms: a commit, against plain DRBD", "ms", (), 1.2)
+    for milliseconds in (0, 20, 100)
+    for journal, title in (("wal", "WAL"), ("delete", "a rollback journal"))
+}
+FIGURES = tuple(CASES.values())
+PLAIN = f"""cd {FOLDERS}; truncate -s 256M plain; truncate -s 8M notes; losetup --direct-io=on /dev/loop6 plain; losetup /dev/loop7 notes
+cat >/etc/drbd.d/plain.res <<END
+resource plain {{ device /dev/drbd5; disk /dev/loop6; meta-disk /dev/loop7;
+    on n1 {{ address 10.77.0.1:7795; }} on n2 {{ address 10.77.0.2:7795; }} }}
+END
+echo 'global {{ usage-count no; }}' >/etc/drbd.d/global_common.conf; drbdadm create-md --force plain; drbdadm up plain"""
+MOUNT = "drbdadm new-current-uuid --clear-bitmap plain/0; drbdadm primary plain; mkfs.ext4 -qE assume_storage_prezeroed=1 /dev/drbd5"
+
+
+def measure(runs: int, say: Say) -> list[Case]:
+    """The two take turns."""
+    cases = []
+    with MirrorLab() as lab:
+        lab.boot()
+        lab.do("n1", "start")
+        lab.await_holders("n1", "n2")
+        for name in ("n1", "n2"):
+            lab.sh(name, f"set -e; {PLAIN}")
+        lab.expect("plain DRBD", lambda: " 5: cs:Connected" in lab.nodes["n1"].read("/proc/drbd"))
+        lab.sh("n1", f"set -e; {MOUNT}; mount -o noatime /dev/drbd5 /srv/data")
+        for (milliseconds, journal), case in CASES.items():
+            lab.set_round_trip(milliseconds / 1000)
+            folders = (DATA, "/srv/data") * runs
+            times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {folder} {journal} 15")) for folder in folders]
+            say(f"{milliseconds} ms, {journal}: {' '.join(f'{time:.0f}' for time in times)}")
+            cases.append(replace(case, runs=tuple(times[::2]), baseline=tuple(times[1::2])))
+    return cases
