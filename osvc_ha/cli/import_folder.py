@@ -15,7 +15,7 @@ from osvc_ha.admin.operations.obstacles import find_obstacles
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli.projects import PATIENCE
-from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
+from osvc_ha.cluster.conventions import COPIES, MIRROR, SNAPSHOTS
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, full_path
 from osvc_ha.host import Host
@@ -61,7 +61,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     cluster = orders.read()
     target = f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
-    way, warnings = choose_way(way, found.config if found else {}, source)
+    way, warnings = choose_way(way, found.config if found else {}, source, folders.accepts_delay(cluster))
     before = json.loads(saved.read() or "null") or {section: dict(keys) for section, keys in (found.config if found else {}).items()}
     if found and (PROJECT in found.env or found.topology == "flex" or folders.way_of(found.config) not in ("", way)):
         raise ConfigError(f"{path}: is a flex service, is from Compose, or replicates another way; name a failover service of your own")
@@ -79,19 +79,19 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
 
 
-def choose_way(asked: str, config: Sections, source: str) -> tuple[str, list[str]]:
+def choose_way(asked: str, config: Sections, source: str, may_delay: bool = False) -> tuple[str, list[str]]:
     """Return how a service replicates a folder, with warnings. ConfigError if copies may damage it, and the user has not named them."""
     way = asked
     if asked == folders.AUTO:
         # Nothing tells which program writes to the folder.
-        way = folders.way_of(config) or SNAPSHOTS
+        way = folders.way_of(config) or (SNAPSHOTS if may_delay else MIRROR)
     database = find_database(source) if way == COPIES else None
     if database is None:
         return way, []
     if asked == folders.AUTO:
         remedy = "name a new service for this folder, or accept that with --replicate copies"
         raise ConfigError(f"{database.warning}, and the service replicates by copies; {remedy}")
-    return way, [f"! {database.warning}; snapshots and DRBD do not"]
+    return way, [f"! {database.warning}; a mirror and snapshots do not"]
 
 
 def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:

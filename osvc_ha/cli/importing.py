@@ -13,10 +13,12 @@ from typing import Any
 import click
 
 from osvc_ha.admin.operations import folders
+from osvc_ha.admin.operations.obstacles import describe_mirror_cost
 from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import audit, timers
 from osvc_ha.cli.import_folder import one_folder
 from osvc_ha.cli.projects import PATIENCE, show_outcome, show_preview
+from osvc_ha.cluster.conventions import MIRROR
 from osvc_ha.cluster.site_names import describe_names
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -173,6 +175,7 @@ def _write_folder(source: Source, result: Import, folder: Path, cluster: Cluster
     lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] if has_drbd else []
     lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
     lines += describe_names(result.network.names, cluster) if cluster else ()
+    lines += describe_mirror_cost(cluster) if cluster and any(group.way == MIRROR for group in result.groups) else ()
     if form == "text":
         shape.show(form, {}, [*difference, *edited, *lines])
     keys = [entry._asdict() for entry in result.report]

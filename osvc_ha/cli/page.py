@@ -105,18 +105,19 @@ def _group_row(name: str, view: View) -> dict[str, Any]:
 
 
 def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
-    """Return this node's open data services, failed backups and expiring certificates, and unused values in [env]."""
+    """Return this node's open data services, failed backups and expiring certificates, unused values in [env], and delayed folders."""
     from osvc_ha.admin.doctor.backups import judge_backups
     from osvc_ha.admin.doctor.certificates import gather_certificates
     from osvc_ha.admin.doctor.exposed import SYSTEMS, find_open_servers
     from osvc_ha.admin.doctor.unused import find_unused_values
     from osvc_ha.admin.doctor.used import read_used_keywords
+    from osvc_ha.admin.operations.folders import list_delayed_folders
     from osvc_ha.planner.expiry import warn_of_expiry
 
     services = read_used_keywords(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services
     backups = (f"{verdict.path}: {line}" for verdict in judge_backups(cluster, services, host) for line in verdict.warnings())
     expiring = warn_of_expiry(gather_certificates(cluster, services, host), host.now())
-    return [*find_open_servers(cluster, services, host), *backups, *expiring, *find_unused_values(cluster)]
+    return [*find_open_servers(cluster, services, host), *backups, *expiring, *find_unused_values(cluster), *list_delayed_folders(cluster)]
 
 
 def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[dict[str, Any]]:

@@ -18,6 +18,10 @@ from osvc_ha.planner.round_trips import FARTHEST, HOLD_SECONDS, steady, step_for
 # Until a host has answered once. Nodes may be this far apart.
 UNKNOWN = 0.25
 SAMPLES = 3
+# The port below those of the mirrors.
+CLOSED_PORT = 16999
+PROBES = 2
+PROBE_SECONDS = 0.5
 # struct tcp_info, up to tcpi_rtt in microseconds.
 TCP_INFO = struct.Struct("68xI")
 
@@ -34,6 +38,17 @@ def of_connection(connection: socket.socket) -> float:
     with contextlib.suppress(OSError, struct.error):
         return int(TCP_INFO.unpack(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, TCP_INFO.size))[0]) / 1e6
     return 0.0
+
+
+def probe_round_trip(address: str) -> float:
+    """Return the seconds until a node's kernel refuses a connection. That is at once, however busy its programs are."""
+    times = []
+    for _ in range(PROBES):
+        began = time.monotonic()
+        with contextlib.suppress(OSError):
+            socket.create_connection((address, CLOSED_PORT), PROBE_SECONDS).close()
+        times.append(time.monotonic() - began)
+    return min(times)
 
 
 def note(host: str, seconds: float) -> None:

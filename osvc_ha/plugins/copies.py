@@ -21,6 +21,9 @@ class Copies(NamedTuple):
     lend_folder: (service, method, the cluster) -> a time in which the folder is active here, although the service lacks it yet.
     abandon_snapshots: (service, directory, node) -> what that node has set aside.
     detach_mirror: (a folder's directory). The kernel lets go of this node's files there.
+    prepare_method: (service, a new method, the cluster). The files are copied for it, while the service runs here.
+    list_only_copies: (this node) -> the mirrors of which no other node has the data.
+    explain_lack: () -> why this node cannot have a mirror, or "". It loads the modules.
     """
 
     receive: Callable[[TextIO, Callable[[str], None], Host], None]
@@ -30,6 +33,9 @@ class Copies(NamedTuple):
     lend_folder: Callable[[str, str, Cluster, Host], AbstractContextManager[None]]
     abandon_snapshots: Callable[[str, str, str, Host], tuple[str, ...]]
     detach_mirror: Callable[[str, Host], None]
+    prepare_method: Callable[[str, str, Cluster, Host], None]
+    list_only_copies: Callable[[str, Host], list[str]]
+    explain_lack: Callable[[Host], str]
 
 
 def load_copies() -> Copies:

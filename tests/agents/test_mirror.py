@@ -37,7 +37,7 @@ def await_commits(lab):
 
 def import_project(lab):
     lab.sh("n1", f"set -e; {PROJECT}")
-    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --replicate mirror --movable app --yes 2>&1", 2 * SECONDS)
+    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --movable app --yes 2>&1", 2 * SECONDS)
     assert "with its files by mirror" in printed
 
 

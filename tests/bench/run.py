@@ -41,6 +41,8 @@ import http_door
 import importing
 import killed_master
 import many_services
+import mirror_commits
+import mirror_cuts
 import mongo_killed
 import mongo_l4
 import mongo_moved
@@ -63,8 +65,6 @@ import restores
 import second_day
 import shared_port
 import silent_node
-import mirror_commits
-import mirror_cuts
 import snapshot_costs
 import snapshot_cuts
 import snapshot_rounds

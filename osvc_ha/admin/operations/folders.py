@@ -6,8 +6,9 @@ import re
 from collections.abc import Mapping
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.conventions import COPIES, MIRROR, SNAPSHOTS, locate_folder
-from osvc_ha.cluster.imported import FOLDERS
+from osvc_ha.cluster.imported import FOLDERS, PROJECT
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.planner.errors import ConfigError
 
@@ -16,12 +17,42 @@ WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|{MIRROR}|drbd:[1-9][0-9]{{0,5}}[MGT]")
 SENT = (COPIES, SNAPSHOTS, MIRROR)
 AUTO = "auto"
 TEMPLATES = ("folder-copies", "folder-snapshots", "folder-mirror", "folder-drbd")
+# A node with this label lets AUTO choose a way that loses the last seconds, for nodes that are far or have no DRBD.
+DELAY_LABEL = "osvc_ha_folders"
+DELAYED = "delayed"
 DRIVERS = "app#0drivers"
 
 
 def data_of(path: str) -> str:
     """Return where the templates have a service's files."""
     return f"{locate_folder(path)}/data"
+
+
+def accepts_delay(cluster: Cluster) -> bool:
+    """Has a person said that this cluster's folders may lose their last seconds?"""
+    return any(node.labels.get(DELAY_LABEL) == DELAYED for node in cluster.nodes.values())
+
+
+def advise_delay(agent: str) -> str:
+    """Return the ways around a mirror."""
+    label = spelled(agent, "node_set", f"labels.{DELAY_LABEL}={DELAYED}")
+    return f"to accept that a power cut loses a folder's last seconds, add `--replicate snapshots`, or run for all projects: {label}"
+
+
+def list_delayed_folders(cluster: Cluster) -> list[str]:
+    """Return a sentence for each project with a folder that can lose writes, unless a person has accepted that for the cluster."""
+    delayed: dict[str, list[str]] = {}
+    for path, service in cluster.objects.items():
+        if PROJECT in service.env and way_of(service.config) in (COPIES, SNAPSHOTS):
+            delayed.setdefault(path.partition("/")[0], []).append(path)
+    remedy = "to lose none, run in the directory of {}: osvc-ha import compose --replicate mirror --yes"
+    lines = [f"{', '.join(paths)}: a power cut loses the last seconds of writes; {remedy.format(name)}" for name, paths in delayed.items()]
+    return [] if accepts_delay(cluster) else lines
+
+
+def can_change_way(old: str, new: str | None) -> bool:
+    """Does a start take the data along?"""
+    return old == new or (MIRROR in (old, new) and old in SENT and new in SENT)
 
 
 def way_of(config: Sections) -> str:
@@ -51,7 +82,7 @@ class Folders:
         template = self._templates[f"folder-{kind}"]
         earlier = self._cluster.objects.get(path)
         env = dict(template["env"])
-        if earlier and way_of(earlier.config) == way:
+        if earlier and way_of(earlier.config) and can_change_way(way_of(earlier.config), way):
             if earlier.env.get("folder") != env["folder"]:
                 raise ConfigError(
                     f"{path} has its folder in {earlier.env.get('folder')}, and not in the usual place; copy the files by hand"

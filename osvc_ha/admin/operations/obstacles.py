@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 
 from osvc_ha.admin.doctor.planned import list_failed_checks
 from osvc_ha.agents.orders import Orders
-from osvc_ha.cluster.conventions import SMALLEST_IMAGE, SNAPSHOTS
+from osvc_ha.cluster.conventions import MIRROR, SMALLEST_IMAGE, SNAPSHOTS
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import node_files
 from osvc_ha.machine.accounts import plain_environment
+from osvc_ha.machine.distance import PROBE_SECONDS, probe_round_trip
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.peers import OtherRelease, Unreached, answerable, greet
 from osvc_ha.planner.values import bytes_of
 from osvc_ha.plugins.copies import load_copies
 
 from .filling import Filling
-from .folders import SENT, way_of
+from .folders import SENT, advise_delay, way_of
 
 # For the file system's own needs, and for the first changes.
 ROOM = 1.2
+# The data, ext4's journal, and the end of its transaction.
+TRIPS_OF_A_COMMIT = 3
 FOLDERS = "/var/lib/osvc_ha/folders"
 
 
@@ -62,7 +67,38 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> list[str]:
     used_nodes = [node for node in users if users[node]]
     of_nodes = of_each(lambda node: _examine_node(node, users[node], needed[node], orders), used_nodes).values()
     found += (obstacle for several in of_nodes for obstacle in several)
+    if any(way_of(filling.folder) == MIRROR for filling in fillings):
+        found += find_mirror_obstacles(orders)
     return found
+
+
+def find_mirror_obstacles(orders: Orders) -> list[str]:
+    """Return a sentence for each node that cannot have a mirror, and then the other ways."""
+    cluster = orders.read()
+    lacks = of_each(lambda node: orders.reach(node).ask(explain_mirror_lack), cluster.alive())
+    found = [f"{node} cannot have a mirror: {lack}" for node, lack in lacks.items() if lack]
+    return [*found, f"Or, {advise_delay(cluster.agent)}"] if found else []
+
+
+def describe_mirror_cost(cluster: Cluster) -> list[str]:
+    """Return a sentence on what a commit will take longer, at the distance of the nearest node; none if no node answers."""
+    others = (node for node in cluster.alive() if node != cluster.local)
+    addresses = {node: address for node in others if (address := cluster.node(node).address or cluster.resolved.get(node))}
+    trips = of_each(lambda node: probe_round_trip(addresses[node]), addresses)
+    nearest = min(trips, key=trips.__getitem__, default=None)
+    if nearest is None or trips[nearest] >= PROBE_SECONDS:
+        return []
+    milliseconds = 1000 * trips[nearest]
+    cost = f"a commit in a mirror will take about {math.ceil(TRIPS_OF_A_COMMIT * milliseconds)} ms more"
+    return [
+        f"{cost}, because {nearest} is {milliseconds:.1f} ms away; `--replicate snapshots` does not wait, and can lose the last seconds"
+    ]
+
+
+@answerable
+def explain_mirror_lack(host: Host) -> str:
+    """Load DRBD, and return what this node lacks for a mirror; "" if nothing."""
+    return load_copies().explain_lack(host)
 
 
 def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> list[str]:

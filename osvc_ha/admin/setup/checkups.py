@@ -7,9 +7,12 @@ from typing import NamedTuple
 from osvc_ha.admin.doctor import examine
 from osvc_ha.admin.doctor.fixing import Fix, fixes_in, make
 from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.operations.folders import accepts_delay
 from osvc_ha.admin.setup.proof import describe_agent, read_proven
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
+from osvc_ha.plugins.copies import load_copies
 from osvc_ha.plugins.findings import Verdict
 from osvc_ha.plugins.terminal import options
 
@@ -17,7 +20,7 @@ from osvc_ha.plugins.terminal import options
 class Checkup(NamedTuple):
     """Holds sentences. faults: the failed checks. errors: the fixes that have failed. is_settled: `doctor --fix` would change nothing.
 
-    agent: what a proof depends on here. proven: what the last one has held for.
+    agent: what a proof depends on here. proven: what the last one has held for. lack: why it cannot have a mirror.
     """
 
     faults: list[str]
@@ -25,6 +28,7 @@ class Checkup(NamedTuple):
     is_settled: bool
     agent: str
     proven: str
+    lack: str
 
 
 @answerable
@@ -36,7 +40,12 @@ def check_node(host: Host, tries_fixes: bool) -> Checkup:
     if tries_fixes and all(map(_is_quiet, fixes)):
         fixes = [make(fix, host, lambda change: None) for fix in fixes]
     errors = [f"{fix.check}: {fix.error}" for fix in fixes if fix.error]
-    return Checkup(faults, errors, len(errors) == len(fixes), describe_agent(host), read_proven(host))
+    return Checkup(faults, errors, len(errors) == len(fixes), describe_agent(host), read_proven(host), _explain_lack(host))
+
+
+def _explain_lack(host: Host) -> str:
+    lack = load_copies().explain_lack(host)
+    return "" if lack and accepts_delay(Source(None, "", host).read()) else lack
 
 
 def _is_quiet(fix: Fix) -> bool:

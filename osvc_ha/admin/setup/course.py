@@ -7,6 +7,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from osvc_ha.admin.operations.folders import advise_delay
 from osvc_ha.admin.setup import checkups, domains, mesh_steps, node_steps, proof, trust
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
 from osvc_ha.admin.setup.newcomers import list_missing
@@ -15,6 +16,7 @@ from osvc_ha.admin.setup.servers import Server, survey_server
 from osvc_ha.admin.setup.sessions import HopSession, Session
 from osvc_ha.admin.setup.software import AGENT_PACKAGE, Needs
 from osvc_ha.admin.setup.survey import Survey
+from osvc_ha.agents.membership import AGENT
 from osvc_ha.cluster.mesh import Mesh, Stage
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
@@ -113,6 +115,8 @@ class Course:
         if newcomers or plan.leaving or not self._checkups:
             self._checkups = self._on_each(lambda server: server.ask(checkups.check_node, False), self._staying)
         self.faults += [f"! {name}: {fault}" for name, checkup in self._checkups.items() for fault in checkup.faults]
+        lacks = [f"! {name} cannot have a mirror: {checkup.lack}" for name, checkup in self._checkups.items() if checkup.lack]
+        self.remarks += [*lacks, f"an import refuses until that is fixed. Or, {advise_delay(AGENT)}"] if lacks else []
         self._prove_agent()
         return mesh
 

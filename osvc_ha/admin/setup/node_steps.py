@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from osvc_ha.admin.doctor.checks.cluster import QUICK
@@ -26,6 +27,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.peers import answerable
 from osvc_ha.machine.units import control_units
 from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
+from osvc_ha.plugins.copies import load_copies
 
 # Exists from before a node's join until it has its services, so that a repeated command knows to go on.
 NEWCOMER = Path("/var/lib/osvc_ha/newcomer")
@@ -151,8 +153,12 @@ def check_departure(host: Host, name: str, answers: bool) -> list[str]:
 
 @answerable
 def drain_node(host: Host, seconds: float) -> None:
-    """Hand this node's services over."""
+    """Hand this node's services over, and the mirrors of which it has the only copy."""
     membership.drain_node(host, seconds)
+    local = Source(None, "", host).read().local
+    list_only_copies = partial(load_copies().list_only_copies, local, host)
+    if not host.wait(lambda: not list_only_copies(), seconds, 1.0):
+        raise NotConverged(f"it still has the only copy of {', '.join(list_only_copies())}; see `osvc-ha status`, and repeat this command")
 
 
 @answerable

@@ -9,8 +9,8 @@ from osvc_ha.cluster.agent_words import UNITS
 
 AGENT_PACKAGE = "opensvc-server"
 PACKAGES = """
-    btrfs-progs ca-certificates curl dnsmasq-base etcd-client etcd-server haproxy iproute2 iptables iputils-ping kmod nftables
-    openssh-client procps python3-venv redis-sentinel redis-server restic rsync wireguard-go wireguard-tools
+    btrfs-progs ca-certificates curl dnsmasq-base drbd-utils e2fsprogs etcd-client etcd-server haproxy iproute2 iptables iputils-ping kmod
+    nftables openssh-client procps python3-venv redis-sentinel redis-server restic rsync wireguard-go wireguard-tools
 """
 # Package -> the unit that it would start.
 SERVERS = {"etcd-server": "etcd", "haproxy": "haproxy", "redis-sentinel": "redis-sentinel", "redis-server": "redis-server"}

@@ -30,7 +30,7 @@ from osvc_ha.project.plan.steps import Step, list_work
 from osvc_ha.project.translate.meaning import refuse_changes
 from osvc_ha.project.translate.services import refuse_deploy
 
-from . import adopting, edits, old_directory, scratch_servers, trial
+from . import adopting, changing_ways, edits, old_directory, scratch_servers, trial
 from .adopting import StoreAdoption
 from .changing import Outcome, describe_outcome, preview_revision, refuse_unfinished_end
 from .converging import Converger, describe_found
@@ -86,6 +86,9 @@ def deploy_project(deployment: Deployment, writer: Writer, backup: bool | None) 
             converger = Converger(writer, orders)
             converger.settle()
             return Outcome(describe_no_change(deployment, current), current.number, converger.failures)
+    ways = changing_ways.list_new_ways(deployment)
+    refuse_obstacles(changing_ways.find_way_obstacles(ways, orders))
+    changing_ways.copy_for_new_ways(ways, orders)
     # Afterwards an image's name may mean what runs.
     deferred = list(list_deferred(deployment))
     outcome = import_project(deployment, writer, Verb.UPDATE if current else Verb.IMPORT, backup)
@@ -132,7 +135,7 @@ def rehearse_import(deployment: Deployment, adoptions: list[StoreAdoption]) -> l
     refuse_obstacles(obstacles)
     copied = (one for one in deployment.fillings if folders.way_of(one.folder) == COPIES)
     databases = (find_database(source) for one in copied for source in one.list_original_folders())
-    return lines + [f"! {database.warning}; it needs snapshots or DRBD" for database in databases if database and database.is_server]
+    return lines + [f"! {database.warning}; it needs a mirror or snapshots" for database in databases if database and database.is_server]
 
 
 def preview_import(deployment: Deployment, reader: Reader) -> tuple[Revision, list[Step]]:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePath
 from typing import NamedTuple
 
 from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO
-from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
+from osvc_ha.cluster.conventions import COPIES, MIRROR, SNAPSHOTS
 from osvc_ha.cluster.databases import SQLITE, SQLITE_WAL, Database
 from osvc_ha.planner.errors import ConfigError
 
@@ -47,6 +47,13 @@ class Mounted(NamedTuple):
         return f"{self.container} mounts the SQLite database {self.database.path} as a single file: {LOG_IS_LOST}"
 
 
+class KnownWays(NamedTuple):
+    """Holds what the cluster says. deployed: service -> how an earlier import has replicated it. may_delay: ``accepts_delay``."""
+
+    deployed: Mapping[str, str]
+    may_delay: bool
+
+
 def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
     """Yield the databases in a group's writable mounts."""
     for container in group.containers:
@@ -56,23 +63,26 @@ def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
                 yield Mounted(container.name, f"services.{container.name}.volumes.{number}.data", database)
 
 
-def place_group(group: Group, project: Project, choices: Choices, deployed_way: str | None, proxy: str | None, report: list[Entry]) -> None:
-    """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it. proxy: a Traefik that stays."""
+def place_group(group: Group, project: Project, choices: Choices, ways: KnownWays, proxy: str | None, report: list[Entry]) -> None:
+    """Set a group's way, or why it is pinned. proxy: a Traefik that stays."""
+    deployed_way = ways.deployed.get(group.path)
     if group.everywhere:
         group.carried = dict(_list_carried(group, project))
         return
-    ways = dict(way.rpartition("=")[::2] for way in choices.replicate)
-    named = [ways[container.name] for container in group.containers if container.name in ways]
+    options = dict(way.rpartition("=")[::2] for way in choices.replicate)
+    named = [options[container.name] for container in group.containers if container.name in options]
     servers = list(filter(is_server, group.containers))
     databases = list(find_databases(group, project))
     suspects = [found.container for found in databases if found.database.is_server]
     suspects += (one.name for one in group.containers if SERVER_IMAGE.match(one.image) and _has_volume(one) and not one.is_client)
     asked = next(iter(named), None)
-    way = asked or ways.get("", "no")
-    if way == AUTO:
+    way = asked or options.get("", "no")
+    if way == AUTO and not deployed_way and not ways.may_delay:
+        way = MIRROR
+    elif way == AUTO:
         way, group.chosen = _choose_way(group, [*(server.name for server in servers), *suspects], databases, deployed_way)
     if servers and asked == COPIES:
-        raise ConfigError(f"--replicate: copies would damage the files of the server {servers[0].name}; write {servers[0].name}=snapshots")
+        raise ConfigError(f"--replicate: copies would damage the files of the server {servers[0].name}; write {servers[0].name}=auto")
     # A server's files may be only a backup, so the user can insist. And a service that is replicated has its current data there.
     stores = [server.name for server in servers]
     if COPIES not in (asked, deployed_way):
@@ -83,7 +93,9 @@ def place_group(group: Group, project: Project, choices: Choices, deployed_way: 
     reasons = [f"{name} {why}" for name, why in group.ties.items()]
     reasons += (found.loss for found in databases if found.database.product == SQLITE_WAL and not deployed_way)
     if stores and way in ("no", COPIES) and group.folders:
-        reasons.append(f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}=snapshots')}")
+        reasons.append(
+            f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}={SNAPSHOTS if ways.may_delay else MIRROR}')}"
+        )
     if group.folders and way == "no":
         reasons.append(f"it writes to {', '.join(group.folders)}; {_advise_way(group, choices, f'{group.containers[0].name}=auto')}")
     group.pinned = next(iter(reasons), None)

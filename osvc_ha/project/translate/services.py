@@ -9,7 +9,7 @@ from functools import cache
 from typing import NamedTuple
 
 from osvc_ha.admin.operations.creation import list_claimed_ports
-from osvc_ha.admin.operations.folders import Folders, data_of, is_unreplicated, merge_folder, way_of
+from osvc_ha.admin.operations.folders import Folders, accepts_delay, can_change_way, data_of, is_unreplicated, merge_folder, way_of
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
@@ -28,7 +28,7 @@ from .groups import NETWORK, Group, choose_containers, find_connected, form_grou
 from .network import NODE_PREFIX, Network, choose_subnet, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
 from .own_image import AdoptedStore, choose_adopted
-from .placement import find_databases, note_unseen_folders, place_group
+from .placement import KnownWays, find_databases, note_unseen_folders, place_group
 from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, digest, make_allowed_name
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
@@ -132,7 +132,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     groups, replaced = form_groups(containers, project, choices, report, holders)
     kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and not proxy), None)
     for group in groups:
-        place_group(group, project, choices, ways.get(group.path), kept_proxy, report)
+        place_group(group, project, choices, KnownWays(ways, accepts_delay(cluster)), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
     outside = (proxy.container, proxy.path) if proxy else None
     traefiks = [proxy.config] if proxy else [service.config for service in list_traefiks(cluster)]
@@ -436,7 +436,7 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     for path, service in earlier.items():
         refuse_unreplicated(service)
         for name in service.env.get(FOLDERS, "").split():
-            if name in holders and (holders[name].path, holders[name].way) != (path, way_of(service.config)):
+            if name in holders and (holders[name].path != path or not can_change_way(way_of(service.config), holders[name].way)):
                 raise UnsafePlan(
                     f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
                 )

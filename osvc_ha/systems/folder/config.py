@@ -71,7 +71,8 @@ class Config:
 
     def runtime(self, name: str) -> Path:
         """Return one of the files named above."""
-        return Path(self.runtime_dir, name)
+        # While a folder changes its method, it is a mirror too.
+        return Path(self.runtime_dir, MIRROR if self.is_mirror else "", name)
 
     def report(self, node: str) -> Path:
         """Return the file in which the sender for a node says how far it is."""

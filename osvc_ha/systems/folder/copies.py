@@ -8,20 +8,22 @@ from dataclasses import replace
 from pathlib import Path
 
 from osvc_ha.cluster.addresses import addresses_of
-from osvc_ha.cluster.conventions import MIRROR, SNAPSHOTS
+from osvc_ha.cluster.conventions import MIRROR, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.copies import Copies
 
-from .client.activation import activate
 from .client.answers import answer_questions, make_receiver
-from .client.disk import MIRROR_RECORD
 from .client.link import LONGEST, Link
 from .client.methods import load_method
+from .client.mirror import programs
+from .client.saved_half import read_saved_half
+from .client.starting import copy_ahead, start_folder
 from .client.trial import try_sending
 from .config import Config, parse
-from .state import Desired, Record
+from .plan import desired as find_desired
+from .state import MADE, Desired, Record
 
 
 def _ask_node(config: Config, word: str, node: str, host: Host) -> Record:
@@ -51,7 +53,7 @@ def _lend_folder(path: str, method: str, cluster: Cluster, host: Host) -> Iterat
     addresses = addresses_of(cluster, cluster.alive()) if config.is_mirror else {}
     desired = Desired(Verb.START, config, cluster.local, peers, peers, peers, addresses=addresses)
     try:
-        activate(desired, host)
+        start_folder(desired, host)
         yield
         load_method(config).finish(desired, host)
     finally:
@@ -64,10 +66,36 @@ def _abandon_snapshots(path: str, directory: str, node: str, host: Host) -> tupl
 
 def _detach_mirror(directory: str, host: Host) -> None:
     namespace, _, name = Path(directory).name.partition(".")
-    if Path(directory, MIRROR_RECORD).exists() and name:
+    if Path(directory).is_dir() and read_saved_half(Path(directory), host).promised.number:
         config = parse({"path": f"{namespace}/svc/{name}", "directory": directory, "method": MIRROR})
         load_method(config).deactivate(config, host)
         load_method(config).open_disk(config, host).detach()
 
 
-COPIES = Copies(answer_questions, try_sending, _read_age, _locate_report, _lend_folder, _abandon_snapshots, _detach_mirror)
+def _prepare_method(path: str, method: str, cluster: Cluster, host: Host) -> None:
+    copy_ahead(find_desired(parse({"path": path, "method": method}), cluster, Verb.START), host)
+
+
+def _list_only_copies(local: str, host: Host) -> list[str]:
+    folders = Path(locate_folder("any")).parent
+    pairings = {name: read_saved_half(folders / name, host).pairing for name in host.names(folders) if (folders / name).is_dir()}
+    return [name for name, pairing in pairings.items() if pairing.stage == MADE and pairing.holders == (local,)]
+
+
+def _explain_lack(host: Host) -> str:
+    programs.load_modules(host)
+    return programs.explain_lack(host) or programs.explain_next_lack(host)
+
+
+COPIES = Copies(
+    answer_questions,
+    try_sending,
+    _read_age,
+    _locate_report,
+    _lend_folder,
+    _abandon_snapshots,
+    _detach_mirror,
+    _prepare_method,
+    _list_only_copies,
+    _explain_lack,
+)

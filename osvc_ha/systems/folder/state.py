@@ -44,11 +44,18 @@ class Copy(NamedTuple):
         return Copy(term, FINAL, dict([*self.history.items(), (self.term.nonce, self.serial)][-REMEMBERED_TERMS:]))
 
 
+# The stages of a mirror: it has no file system, the folder's data is still elsewhere, it is here, it has gone to another method.
+NEW = "new"
+FORMATTED = "formatted"
+MADE = "made"
+LEFT = "left"
+
+
 class Pairing(NamedTuple):
     """Says where a mirror's data is. The active node writes it to all nodes, and the one with the highest term and serial counts.
 
     holders: the nodes that have every confirmed write. pair: the two nodes that DRBD connects, or is to connect.
-    bond: is new with each pair, and is the password of its connection. is_made: the file system has its first content.
+    bond: is new with each pair, and is the password of its connection. stage: one of those above.
     passed: node -> the number of the term that has gone on without that node's newer data.
     """
 
@@ -57,7 +64,7 @@ class Pairing(NamedTuple):
     holders: tuple[str, ...] = ()
     pair: tuple[str, ...] = ()
     bond: str = ""
-    is_made: bool = False
+    stage: str = NEW
     passed: Mapping[str, int] = {}
 
     @property
@@ -102,6 +109,7 @@ class Half(NamedTuple):
 
     bond: that of the pair for which its DRBD has tracked the changes. port: 0 while DRBD does not have the file.
     has_failed: a write to the file has failed. is_ahead: it has taken writes after its peer's had failed. lack: why it cannot be a partner.
+    former: the other method of which this node has files.
     """
 
     size: int = 0
@@ -113,6 +121,7 @@ class Half(NamedTuple):
     has_failed: bool = False
     is_ahead: bool = False
     lack: str = ""
+    former: str = ""
 
     @property
     def is_whole(self) -> bool:
@@ -215,7 +224,7 @@ class Desired:
     service: Object | None = field(default=None, repr=False, compare=False)
     last_heard: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
     yielding: tuple[str, ...] = ()
-    addresses: Mapping[str, str] = field(default_factory=dict)
+    addresses: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     @property
     def orders(self) -> str:

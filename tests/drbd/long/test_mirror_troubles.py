@@ -24,7 +24,7 @@ def test_an_idle_mirror_writes_nothing(lab):
     """Although it asks the other nodes again and again."""
     lab.write("n1", f"{RESERVE}; sync")
     counts = "grep -o 'dw:[0-9]*' /proc/drbd; stat -c %y /var/lib/osvc_ha/folders/*/*"
-    report = "/run/osvc_ha/folders/prod.files/n2.report"
+    report = "/run/osvc_ha/folders/prod.files/mirror/n2.report"
 
     def is_quiet():
         before = [lab.sh(name, counts) for name in lab.names]

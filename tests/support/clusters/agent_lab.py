@@ -37,6 +37,8 @@ EMPTY_PID_FILE = 'on joined: start checker wait running failed: wait running: st
 AFTER_A_PURGE = 30.0
 # The orders whose end `_await_queued_order` can tell.
 AWAITED = ("purge", "provision", "switch", "freeze", "unfreeze")
+# Nodes in namespaces share this machine's kernel. So they get what the import advises for a node without DRBD.
+WITHOUT_DRBD = "[labels]\nosvc_ha_folders = delayed\n"
 OSVC_HA = str(Path(sys.executable).with_name("osvc-ha"))
 SECRET = "hunter2-in-a-sec-object"
 PASSWORD = "hunter2-in-an-env-key"
@@ -144,7 +146,7 @@ class Agent:
 
 def cluster_files(name: str, blueprint: Blueprint, node_conf: str) -> dict[str, str]:
     """The config files of a node, the same for both agents. A spare machine has none of a cluster."""
-    label = f"\n[labels]\nosvc_ha_address = {address_of(name)}\n" if blueprint.labelled else ""
+    label = f"\n{WITHOUT_DRBD}" + (f"osvc_ha_address = {address_of(name)}\n" if blueprint.labelled else "")
     files = {"/etc/opensvc/node.conf": node_conf + label, CRASH_FILE: CRASH}
     if name in blueprint.nodes:
         files["/etc/opensvc/cluster.conf"] = CLUSTER_CONF.format(nodes=" ".join(blueprint.nodes))

@@ -12,7 +12,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from osvc_ha.host import Completed, Host
-from tests.support.clusters.agent_lab import Agent, Blueprint
+from tests.support.clusters.agent_lab import WITHOUT_DRBD, Agent, Blueprint
 from tests.support.clusters.boot_lab import PATIENCE, UNIT_3, BootLab
 from tests.support.dns.outside_knot import outside_knot
 from tests.support.nodes import boot_image
@@ -97,6 +97,7 @@ class BareLab(BootLab):
         """Rent a new server, and log in to it once."""
         self.boot(name, host_name=host_name)
         self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
+        self.shell(name, f"mkdir -p /etc/opensvc; printf %s '{WITHOUT_DRBD}' >/etc/opensvc/node.conf")
         known = self.home / ".ssh/known_hosts"
         address = self.machines.addresses[name]
         others = [line for line in (known.read_text() if known.exists() else "").splitlines(True) if not line.startswith(f"{address} ")]

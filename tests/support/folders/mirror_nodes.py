@@ -61,16 +61,20 @@ class MirrorLab(Lab):
     def alive(self):
         return [name for name in self.names if self.nodes[name].alive]
 
-    def attempt(self, name, verb, *keywords, lost=(), service="files"):
-        """lost: nodes that have power, and that this node's agent misses."""
+    def write_snapshot(self, name, lost=(), service="files"):
+        """Return the file with the cluster as a node sees it. lost: nodes that have power, and that this node's agent misses."""
         alive = set(self.alive()) - set(lost)
         nodes = {node: {"alive": node in alive, "labels": {"osvc_ha_address": self.nodes[node].address}} for node in self.names}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": name, "cluster": {"id": "lab", "name": "lab"}}
         objects = {f"prod/svc/{service}": {"scope": self.names, "instances": {}, "config": {}}}
         snapshot = f"cluster-{time.monotonic_ns()}.json"
         (self.nodes[name].shared / snapshot).write_text(json.dumps({**head, "nodes": nodes, "objects": objects}))
-        given = " ".join(f"--set={pair}" for pair in (*self.keywords, *keywords))
-        words = f"resource folder {verb} --service=prod/svc/{service} --snapshot=/ctl/{snapshot} {given}"
+        return f"/ctl/{snapshot}"
+
+    def attempt(self, name, verb, *keywords, lost=(), service="files"):
+        pairs = {pair.partition("=")[0]: pair for pair in (*self.keywords, *keywords)}
+        given = " ".join(f"--set={pair}" for pair in pairs.values())
+        words = f"resource folder {verb} --service=prod/svc/{service} --snapshot={self.write_snapshot(name, lost, service)} {given}"
         return self.nodes[name].run(f"{PROGRAM} {words}", SECONDS)
 
     def do(self, name, verb, *keywords, **view):
@@ -80,7 +84,7 @@ class MirrorLab(Lab):
 
     def describe(self):
         """For a failure: what DRBD and the senders say."""
-        script = "hostname; cat /proc/drbd /run/osvc_ha/folders/*/*.report; tail -n 15 /run/osvc_ha/mirrors/log"
+        script = "hostname; cat /proc/drbd /run/osvc_ha/folders/*/*/*.report; tail -n 15 /run/osvc_ha/mirrors/log"
         script += "; dmesg | grep -E 'drbd|loop' | tail -n 12"
         return "\n".join(self.nodes[name].run(script).out for name in self.alive())
 

@@ -1,4 +1,4 @@
-"""All I/O of a folder. A start is ``activation``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``.
+"""All I/O of a folder. A start is ``starting``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``.
 
 The packages ``snapshots`` and ``mirror`` have the parts that differ for those methods.
 """
@@ -27,10 +27,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 def apply(config: Config, step: Step, host: Host) -> None:
     """Do one step."""
-    from .activation import activate
+    from .starting import start_folder
 
     method = load_method(config)
     if step.do == "detach":
         method.open_disk(config, host).detach()
     else:
-        {"activate": activate, "send": method.send, "finish": method.finish}[step.do](step.context, host)
+        {"activate": start_folder, "send": method.send, "finish": method.finish}[step.do](step.context, host)

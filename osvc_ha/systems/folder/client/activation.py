@@ -1,8 +1,6 @@
-"""Makes this node the active one: it asks the others, begins a term, and fetches the newest copy."""
+"""Makes this node the active one of copies or snapshots: it asks the others, begins a term, and fetches the newest copy."""
 
 from __future__ import annotations
-
-from contextlib import ExitStack, closing
 
 from osvc_ha.host import Host
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
@@ -11,9 +9,9 @@ from osvc_ha.systems.folder.config import ORDERS
 from osvc_ha.systems.folder.plan import newest, refuse_unheard
 from osvc_ha.systems.folder.state import Copy, Desired, Record
 
-from .link import LONGEST, Link
+from .link import LONGEST
 from .methods import load_method
-from .poll import Poll
+from .poll import open_poll
 from .slices import keep_slices
 
 
@@ -21,22 +19,14 @@ def activate(desired: Desired, host: Host) -> None:
     """Raise UnsafePlan, or leave the folder active with its senders."""
     config = desired.config
     method = load_method(desired.config)
-    with ExitStack() as stack:
-        links = {node: stack.enter_context(closing(Link(node, config, host))) for node in desired.alive}
-        method.deactivate(config, host)
-        poll = Poll(links, desired, host)
-        if config.is_mirror:
-            from .mirror.starting import start_mirror
-
-            start_mirror(poll, desired, host)
-            return
+    with open_poll(desired, host) as poll:
         poll.own.disk.verify()
         records = poll.await_quiet()
         source = newest(records, desired.local)
         term, records = poll.begin_term(records)
         refuse_unheard(records, poll.errors, desired, source)
         if (source := newest(records, desired.local)) != desired.local:
-            links[source].ask("give", LONGEST, term=term)
+            poll.links[source].ask("give", LONGEST, term=term)
     with poll.own.disk.opened() as own:
         if own.promised != term:
             raise UnsafePlan(f"{own.promised.writer} is starting {config.path} at the same time; leave it there")

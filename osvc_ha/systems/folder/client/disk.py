@@ -21,13 +21,15 @@ from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.records import DamagedRecord, Format
 from osvc_ha.systems.folder.config import ORDERS, Config
-from osvc_ha.systems.folder.state import Copy, Record, Term, record_from
+from osvc_ha.systems.folder.state import MADE, Copy, Record, Term, record_from
+
+from .saved_half import read_saved_half
 
 SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
 OPEN = OPEN_FOLDER
 CLOSED = 0o710
-MIRROR_RECORD = "mirror.json"
+RECORD = "record.json"
 
 
 def name_aside() -> str:
@@ -64,7 +66,7 @@ class Disk:
         self.config = config
         self._host = host
         self._home = Path(config.directory)
-        self._record, self._journal, self._aside = (self._home / name for name in ("record.json", "journal.json", "aside"))
+        self._record, self._journal, self._aside = (self._home / name for name in (RECORD, "journal.json", "aside"))
         self.incoming = self._home / "incoming"
 
     def read(self) -> Record:
@@ -109,17 +111,14 @@ class Disk:
             raise ApplyError(f"{error.filename or self._home}: {error.strerror or error}") from error
 
     def _refuse_mirror(self) -> None:
-        if not self.config.is_mirror and (self._home / MIRROR_RECORD).exists():
-            raise ApplyError(f"{self._home} belongs to a mirror; set method=mirror")
+        if not self.config.is_mirror and read_saved_half(self._home, self._host).pairing.stage == MADE:
+            raise ApplyError(f"{self._home} is a mirror by now; start {self.config.path} on that node, or set method=mirror")
 
     def _recover(self) -> None:
-        self._refuse_snapshots()
-        self._replay()
-
-    def _refuse_snapshots(self) -> None:
         if os.path.ismount(disk := self._home / SNAPSHOT_DISK) or disk.with_suffix(".img").exists():
             remedy = f"set method=snapshots, and run `osvc-ha unreplicate {self.config.path}` for a plain folder"
             raise ApplyError(f"{self._home} has its files in snapshots; {remedy}")
+        self._replay()
 
     def detach(self) -> None:
         """Free what the kernel holds of this folder. Copies are plain files."""
@@ -145,6 +144,14 @@ class Disk:
         if not data.is_symlink():
             data.symlink_to(live.relative_to(self._home))
             sync_folder(self._home)
+
+    def abandon(self) -> None:
+        """Leave nothing from which a later service would start."""
+        if self.has_plain_data():
+            self._move_aside(self.config.data)
+        self.remove_tree(self.incoming)
+        for file in (self._journal, self._record):
+            self._host.remove(file)
 
     def _move_aside(self, entry: Path) -> None:
         self._aside.mkdir(0o700, exist_ok=True)

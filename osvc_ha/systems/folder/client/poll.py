@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any
 
 from osvc_ha.host import Host
@@ -14,9 +15,20 @@ from osvc_ha.systems.folder.state import Desired, Record, Term
 
 from .answers import make_receiver
 from .link import Link
+from .methods import load_method
 
 # How long a start waits for the last writer to end. After a failed start, the agent would wait for its ready period again.
 PATIENCE = 30.0
+
+
+@contextmanager
+def open_poll(desired: Desired, host: Host) -> Iterator[Poll]:
+    """Connect to the living nodes, and let the folder be inactive here."""
+    config = desired.config
+    with ExitStack() as stack:
+        links = {node: stack.enter_context(closing(Link(node, config, host))) for node in desired.alive}
+        load_method(config).deactivate(config, host)
+        yield Poll(links, desired, host)
 
 
 class Poll:

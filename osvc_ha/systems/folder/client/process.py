@@ -6,7 +6,6 @@ import signal
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from pathlib import Path
 
 from osvc_ha.agents import servers
 from osvc_ha.host import Host
@@ -94,7 +93,7 @@ def become_standby(disk: Disk, host: Host) -> None:
     with suppress(HaError), disk.opened() as record:
         if record.active:
             disk.write(record)
-    for file in (config.runtime(ORDERS), config.runtime(FINISH), *Path(config.runtime_dir).glob(config.report("*").name)):
+    for file in (config.runtime(ORDERS), config.runtime(FINISH), *config.runtime("").glob(config.report("*").name)):
         host.remove(file)
 
 

@@ -44,17 +44,17 @@ def try_sending(node: str, method: str, host: Host) -> str:
 
 
 def _try_asking(node: str, host: Host) -> str:
-    """A mirror's first start is its trial, because that comes before any container is stopped. This finds what a node lacks."""
+    """A mirror's first start is its trial, because that comes before any container is stopped. This tries only the way there."""
     nonce = secrets.token_hex(4)
     try:
         with closing(Link(node, parse({"path": _name_service(nonce), "method": MIRROR}), host)) as link:
-            lack = link.ask("show").half.lack
+            link.ask("show")
     except HaError as error:
         return str(error).removeprefix(f"{node}: ")
     finally:
         with suppress(HaError):
             Peer(node, False, host, REMOVE_SECONDS).ask(remove_scratch_folder, nonce)
-    return lack and f"{lack}. Or accept that a power cut loses the last seconds, with --replicate snapshots"
+    return ""
 
 
 @answerable

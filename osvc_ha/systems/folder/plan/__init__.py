@@ -12,11 +12,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from osvc_ha.cluster.addresses import addresses_of
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 from osvc_ha.systems.folder.config import Config
 from osvc_ha.systems.folder.state import FINAL, Actual, Desired, Record, Standby
@@ -49,8 +50,15 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     staying = [instance.node for instance in instances if not instance.leaving and not cluster.node(instance.node).held]
     # A daemon that has just returned reports no instance yet.
     yielding = tuple(node for node in alive if node not in staying)
-    addresses = addresses_of(cluster, service.scope) if config.is_mirror and verb is Verb.START else {}
+    addresses = _find_addresses(config, cluster, service.scope) if verb is Verb.START else {}
     return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding, addresses)
+
+
+def _find_addresses(config: Config, cluster: Cluster, nodes: Sequence[str]) -> dict[str, str]:
+    """The other methods need them only to take over from a mirror, which has had them."""
+    with suppress(*(() if config.is_mirror else (ConfigError,))):
+        return addresses_of(cluster, nodes)
+    return {}
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

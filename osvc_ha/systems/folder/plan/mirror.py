@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from osvc_ha.planner.errors import UnsafePlan
-from osvc_ha.systems.folder.state import Actual, Desired, Device, Half, Pairing, Record
+from osvc_ha.systems.folder.state import FORMATTED, MADE, Actual, Desired, Device, Half, Pairing, Record
 
 MB = 2**20
 # A partner needs room for the files, and for this much more.
@@ -46,17 +46,19 @@ def choose_source(records: Mapping[str, Record], errors: Mapping[str, str], desi
     if unheard and not is_majority(len(knowing), desired.peers) and not config.allow_start_alone:
         raise UnsafePlan(f"another node may have newer data ({_describe_silence(unheard, errors)}); bring it back, or {ALONE}")
     pairing = find_newest(records)
-    if not pairing.is_made:
-        _refuse_new_folder(records, pairing, desired)
-        return None
     whole = [node for node, record in records.items() if record.half.is_whole]
     holders = [node for node in pairing.holders if node in whole]
+    if pairing.stage != MADE:
+        _refuse_new_folder(records, pairing, desired)
+        # What was copied ahead saves time, and is not needed.
+        usable = [node for node in holders if not records[node].half.has_failed and pairing.stage == FORMATTED and find_former(records)]
+        return max(usable, key=lambda node: node == desired.local, default=None)
     absent = [node for node in pairing.holders if node not in records]
     if absent:
         # The other holder may have taken writes after this one's disk had failed.
         holders = [node for node in holders if not records[node].half.has_failed]
     if holders or (whole and config.allow_start_alone):
-        return max(holders or whole, key=lambda node: _rank_source(records[node].half, node == desired.local))
+        return max(holders or whole, key=lambda node: _rank_source(records[node].half, node == desired.local, node == pairing.term.writer))
     if absent:
         why = _describe_silence(absent, errors)
         raise UnsafePlan(f"only {' and '.join(absent)} has the last writes ({why}); bring it back, or {ALONE}")
@@ -64,8 +66,14 @@ def choose_source(records: Mapping[str, Record], errors: Mapping[str, str], desi
     raise UnsafePlan(f"{' and '.join(pairing.holders)} had the last writes, and has no whole copy any more; {remedy}")
 
 
-def _rank_source(half: Half, is_local: bool) -> tuple[bool, ...]:
-    return not half.has_failed, half.is_ahead, is_local
+def _rank_source(half: Half, is_local: bool, was_active: bool) -> tuple[bool, ...]:
+    """The node that was active may have handed over because it is about to go."""
+    return not half.has_failed, half.is_ahead, is_local, not was_active
+
+
+def find_former(records: Mapping[str, Record]) -> str:
+    """Return the method by which the folder has been replicated so far; "" if there is none."""
+    return next((record.half.former for record in records.values() if record.half.former), "")
 
 
 def _describe_silence(nodes: Sequence[str], errors: Mapping[str, str]) -> str:
@@ -77,7 +85,7 @@ def _refuse_new_folder(records: Mapping[str, Record], pairing: Pairing, desired:
     for node, record in records.items():
         if record.half.size and not pairing.term.number:
             raise UnsafePlan(f"{node} has a mirror's file in {config.directory}, of which no node has a record; move it away")
-        if record.filled and not records[desired.local].filled:
+        if record.filled and not records[desired.local].filled and not find_former(records):
             raise UnsafePlan(f"the folder is empty here, and {node} has files in it; start {config.path} there first")
 
 

@@ -5,37 +5,25 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple
+from dataclasses import replace
 
+from osvc_ha.cluster.conventions import COPIES, SNAPSHOT_DISK, SNAPSHOTS
 from osvc_ha.host import Host
-from osvc_ha.machine.durable import sync_folder
-from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.records import DamagedRecord, Format
-from osvc_ha.systems.folder.client.disk import MIRROR_RECORD, Disk
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.systems.folder.client.disk import RECORD, Disk
+from osvc_ha.systems.folder.client.methods import load_method
+from osvc_ha.systems.folder.client.saved_half import SavedHalf, read_saved_half, remove_saved_half, write_saved_half
 from osvc_ha.systems.folder.config import ORDERS, Config
 from osvc_ha.systems.folder.plan.mirror import MB
-from osvc_ha.systems.folder.state import Half, Pairing, Record, Term, pairing_from
+from osvc_ha.systems.folder.state import NEW, Half, Pairing, Record
 
 from .file_system import FileSystem
 from .programs import explain_lack, load_modules
 from .resource import Line, Resource
 from .room import measure_spare
 
-RECORD_BYTES = 4096
 WARN_SHARE = 0.15
 WARN_BYTES = 10240 * MB
-
-
-class SavedHalf(NamedTuple):
-    """The part of a Record that is in its file. promised, pairing: as ``record_from`` takes them."""
-
-    promised: Any = Term()
-    pairing: Any = Pairing()
-    bond: str = ""
-    is_ahead: bool = False
-
-
-SAVED_FORMAT = Format(SavedHalf, 1, in_status=True)
 
 
 class MirrorDisk(Disk):
@@ -43,27 +31,21 @@ class MirrorDisk(Disk):
 
     def __init__(self, config: Config, host: Host) -> None:
         super().__init__(config, host)
-        self._record = self._home / MIRROR_RECORD
         self.resource = Resource(config, host)
         self.file_system = FileSystem(config, self.resource, host)
 
     def read(self) -> Record:
         """Return the record."""
-        try:
-            saved = SAVED_FORMAT.load(self._host.read(self._record) or "{}", self._record)
-            promised = Term(*saved.promised)
-            pairing = pairing_from(saved.pairing)
-        except (DamagedRecord, TypeError) as error:
-            raise ObserveError(f"{self._record}: is damaged; remove it, and this node gets it from the others") from error
+        saved = read_saved_half(self._home, self._host)
         half = self._observe_half(saved)
         is_active = self.config.runtime(ORDERS).exists()
         return Record(
-            promised=promised,
+            promised=saved.promised,
             filled=self.has_plain_data(),
             active=is_active,
             aside=tuple(str(self._aside / name) for name in self._host.names(self._aside)),
             warnings=tuple(self._list_warnings(half, is_active)),
-            pairing=pairing,
+            pairing=saved.pairing,
             half=half,
         )
 
@@ -85,6 +67,7 @@ class MirrorDisk(Disk):
             has_failed=has_failed,
             is_ahead=has_failed and saved.is_ahead,
             lack=explain_lack(self._host),
+            former=self._find_former(),
         )
 
     def _measure_disk(self) -> tuple[int, int]:
@@ -97,6 +80,8 @@ class MirrorDisk(Disk):
         return measure_spare(*self._measure_disk())
 
     def _list_warnings(self, half: Half, is_active: bool) -> Iterator[str]:
+        if half.lack:
+            yield f"it cannot run this service: {half.lack}"
         free, total = self._measure_disk()
         if half.size and free < min(WARN_SHARE * total, WARN_BYTES):
             yield f"{self._home} has room for {half.spare // MB} MB more, and its disk has {free // MB} MB free; make room on that disk"
@@ -106,25 +91,35 @@ class MirrorDisk(Disk):
             yield f"{self.resource.file} was removed; move {self.config.path} to another node"
 
     def write(self, record: Record) -> None:
-        """Save a record. Two files take turns and are overwritten in place, because writes wait for this also on a full disk."""
-        text = SAVED_FORMAT.dump(SavedHalf(record.promised, record.pairing, record.half.bond, record.half.is_ahead))
-        draft = self._record.with_suffix(".new")
-        former = self._record.with_suffix(".old")
-        former.unlink(missing_ok=True)
-        for _ in range(1 if self._record.exists() else 2):
-            with open(os.open(draft, os.O_RDWR | os.O_CREAT, 0o600), "r+", encoding="utf-8") as file:
-                file.write(text.ljust(RECORD_BYTES))
-                file.truncate()
-                os.fsync(file.fileno())
-            with suppress(FileNotFoundError):
-                former.hardlink_to(self._record)
-            draft.replace(self._record)
-            with suppress(FileNotFoundError):
-                former.replace(draft)
-        sync_folder(self._home)
+        """Save a record."""
+        write_saved_half(self._home, SavedHalf(record.promised, record.pairing, record.half.bond, record.half.is_ahead))
 
     def _recover(self) -> None:
-        self._refuse_snapshots()
+        """DRBD and ext4 do that by themselves."""
+
+    def _find_former(self) -> str:
+        if (self._home / f"{SNAPSHOT_DISK}.img").exists():
+            return SNAPSHOTS
+        return COPIES if (self._home / RECORD).exists() else ""
+
+    def retire_former(self) -> None:
+        """Set the files of the earlier method aside, because the mirror has the data now."""
+        if method := self._find_former():
+            config = replace(self.config, method=method)
+            load_method(config).open_disk(config, self._host).abandon()
+
+    def abandon(self) -> None:
+        """Leave nothing of the mirror from which a later service would start."""
+        self._set_file_aside()
+        if self.config.data.is_symlink() and not self._find_former():
+            self.config.data.unlink()
+        remove_saved_half(self._home, self._host)
+
+    def _set_file_aside(self) -> None:
+        self.resource.take_down()
+        if self.resource.file.exists():
+            self._move_aside(self.resource.file)
+        self.resource.remove_files()
 
     def verify(self) -> None:
         """Have DRBD say whether the file is a whole copy."""
@@ -148,9 +143,7 @@ class MirrorDisk(Disk):
         if pairing.age <= record.pairing.age:
             return record
         if record.half.size and record.pairing.term.number < pairing.passed.get(local, 0):
-            self.resource.take_down()
-            self._move_aside(self.resource.file)
-            self.resource.remove_files()
+            self._set_file_aside()
         self.write(record._replace(pairing=pairing))
         return self.read()
 
@@ -163,7 +156,7 @@ class MirrorDisk(Disk):
             raise ApplyError(half.lack)
         is_holder = local in pairing.holders and bool(half.size)
         is_stranger = half.bond != pairing.bond
-        if is_stranger and not is_holder and (not pairing.is_made or not half.size):
+        if is_stranger and not is_holder and (pairing.stage == NEW or not half.size):
             resource.remove_files()
         resource.extend_files(size)
         if not is_holder and (is_stranger or half.has_failed):

@@ -11,15 +11,15 @@ from pathlib import Path
 from osvc_ha.cluster.conventions import MIRROR_DISK, OPEN_FOLDER
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
+from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.config import Config
 
-from .programs import run_program
+from .programs import LONGEST, run_program
 from .resource import Resource
 from .room import BYTES_OF_AN_INODE, Usage
 
 SENDER = f"{__package__}.sender"
-LONGEST = 86400.0
 BLOCK = 4096
 # The file has only zeros, so neither mkfs nor the kernel has to write any.
 MKFS = ("mkfs.ext4", "-qF", "-m0", f"-b{BLOCK}", f"-i{BYTES_OF_AN_INODE}", "-E", "nodiscard,assume_storage_prezeroed=1")
@@ -60,16 +60,12 @@ class FileSystem:
         self.root.mkdir(0o700, exist_ok=True)
         run_program(self._host, "mount", "-t", "ext4", "-o", OPTIONS, device, self.root)
 
-    def fill(self, source: Path | None) -> None:
-        """Make ``live``, with the files of a plain folder. It gets its name when all of them are on the disks."""
-        draft = self.root / "draft"
+    def make_live(self) -> None:
+        """Make the application's directory."""
         self.root.chmod(OPEN_FOLDER)
-        draft.mkdir()
-        draft.chmod(0o755)
-        if source:
-            run_program(self._host, "cp", "--archive", f"{source}/.", draft, seconds=LONGEST)
-        run_program(self._host, "sync", "--file-system", draft, seconds=LONGEST)
-        self._host.move(draft, self.live)
+        self.live.mkdir()
+        self.live.chmod(0o755)
+        sync_folder(self.root)
 
     def unmount(self, seconds: float) -> None:
         """Unmount it. Programs that still use it after a second are killed."""

@@ -27,7 +27,6 @@ class Growth:
         self._wake = wake
         self._host = host
         self.size = disk.read().half.size
-        self.is_made = False
         # A growth may have been cut short before this start.
         self._is_unfinished = True
         self._withheld = 0
@@ -37,7 +36,6 @@ class Growth:
         """Do what is due."""
         disk = self._disk
         file_system = disk.file_system
-        self.is_made = self.is_made or file_system.live.exists()
         device = disk.resource.read_state()
         has_disk = device.disk != "Diskless"
         spare = disk.measure_spare() if has_disk else self._read_partner().spare

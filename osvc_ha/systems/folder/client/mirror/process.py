@@ -18,6 +18,8 @@ from . import file_system
 from .disk import MirrorDisk
 
 SENDER = SharedSender("mirrors", file_system.SENDER, Path("/run/osvc_ha/mirrors"))
+# In runtime_dir: the stage that a start wants the sender to record.
+STAGE = "stage"
 # How long a stop lets writes wait for a majority.
 SUSPENDED_SECONDS = 8.0
 DEMOTE_SECONDS = 10.0
@@ -56,7 +58,8 @@ def deactivate(config: Config, host: Host) -> None:
             disk.file_system.unmount(config.final_timeout)
             _demote(disk, host)
     SENDER.take_back(config, host)
-    host.remove(resource.permit)
+    for file in (resource.permit, config.runtime(STAGE)):
+        host.remove(file)
     if was_primary and resource.read_state().disk in ("", "Diskless"):
         disk.detach()
     become_standby(disk, host)

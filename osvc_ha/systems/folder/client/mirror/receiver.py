@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from osvc_ha.systems.folder.client.receiver import Receiver
-from osvc_ha.systems.folder.state import pairing_from
+from osvc_ha.systems.folder.state import MADE, pairing_from
 
 from .disk import MirrorDisk
 from .programs import load_modules
@@ -15,7 +15,7 @@ from .programs import load_modules
 class MirrorReceiver(Receiver):
     """Records each Pairing, and takes the part that it gives this node. node: this node's name."""
 
-    words = (*Receiver.words, "note", "follow", "revive")
+    words = (*Receiver.words, "note", "follow", "revive", "abandon")
     disk: MirrorDisk
 
     def show(self) -> None:
@@ -39,15 +39,22 @@ class MirrorReceiver(Receiver):
         with self.disk.opened() as record:
             if record.pairing != new or record.promised != new.term:
                 return
+            if new.stage == MADE:
+                self.disk.retire_former()
             if node in new.pair:
                 self.disk.enter_pair(record, node, size)
                 resource.settle_copy()
                 if not resource.failed.exists():
                     self.disk.connect_peer(record, node, own, peer, port)
-            elif len(new.holders) > 1 and new.is_made:
+            elif len(new.holders) > 1:
                 resource.remove_files()
             else:
                 resource.disconnect()
+
+    def abandon(self, term: Sequence[Any]) -> None:
+        """Set this node's file aside, because the folder has another method now."""
+        with self._obeying(term):
+            self.disk.abandon()
 
     def revive(self, term: Sequence[Any]) -> None:
         """Go on from a file whose last write has failed, because no node has a better one."""

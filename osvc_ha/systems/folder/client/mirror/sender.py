@@ -15,14 +15,14 @@ from osvc_ha.systems.folder.client.serving import serve_folders
 from osvc_ha.systems.folder.client.shared_sender import LOCK_SECONDS, SENDING
 from osvc_ha.systems.folder.config import FINISH, config_from
 from osvc_ha.systems.folder.plan.mirror import explain_unfit, find_partner, is_majority, list_holders
-from osvc_ha.systems.folder.state import Device, Half, Pairing
+from osvc_ha.systems.folder.state import MADE, Device, Half, Pairing
 
 from .disk import MirrorDisk
 from .flushing import flush_changes
 from .growing import Growth
 from .messenger import URGENT_SECONDS, Messenger, Order
 from .partners import find_nearest, make_pair
-from .process import SENDER
+from .process import SENDER, STAGE
 
 LOG = logging.getLogger("osvc_ha.folder")
 TICK_SECONDS = 0.25
@@ -135,8 +135,8 @@ class Mirror:
 
     def _record_holders(self, device: Device) -> None:
         pairing = self._pairing
-        is_newly_made = self._growth.is_made and not pairing.is_made
-        if self._list_holders(device) in ((), pairing.holders) and not is_newly_made:
+        stage = MADE if pairing.stage == MADE else self._host.read(self._config.runtime(STAGE)) or pairing.stage
+        if self._list_holders(device) in ((), pairing.holders) and stage == pairing.stage:
             return
         with self._disk.opened():
             # Before the state is read again. A loss of the partner after that makes the writes wait.
@@ -144,7 +144,7 @@ class Mirror:
             self._resource.settle_copy()
             holders = self._list_holders(self._resource.read_state())
             if holders:
-                self._write_pairing(pairing._replace(holders=holders, is_made=pairing.is_made or is_newly_made))
+                self._write_pairing(pairing._replace(holders=holders, stage=stage))
 
     def _is_recorded(self) -> bool:
         count = 1 + sum(messenger.noted == self._pairing for messenger in self._messengers.values())

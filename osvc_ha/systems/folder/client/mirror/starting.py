@@ -2,37 +2,44 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 
 from osvc_ha.host import Host
 from osvc_ha.machine import node_files
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.systems.folder.client.activation import activate
 from osvc_ha.systems.folder.client.link import Link
-from osvc_ha.systems.folder.client.poll import Poll
+from osvc_ha.systems.folder.client.methods import load_method
+from osvc_ha.systems.folder.client.poll import Poll, open_poll
 from osvc_ha.systems.folder.config import ORDERS
-from osvc_ha.systems.folder.plan.mirror import MB, choose_source, explain_unfit, find_newest, find_partner, is_majority
-from osvc_ha.systems.folder.state import Desired, Device, Pairing, Record, Term
+from osvc_ha.systems.folder.plan.mirror import MB, choose_source, explain_unfit, find_former, find_newest, find_partner, is_majority
+from osvc_ha.systems.folder.state import FORMATTED, MADE, Desired, Device, Pairing, Record, Term
 
 from . import process
 from .disk import MirrorDisk
 from .partners import find_nearest, make_pair
+from .programs import copy_tree
 
 CONNECT_SECONDS = 30.0
 OTHER_WAYS = "or replicate the folder by snapshots, which loses its last seconds in a power cut"
 
 
-def start_mirror(poll: Poll, desired: Desired, host: Host) -> None:
-    """Leave the folder mounted with its sender. After an error this node is no Primary."""
-    start = _Start(poll, desired, host)
-    try:
-        start.run()
-    except BaseException:
-        with suppress(HaError):
-            process.deactivate(desired.config, Host())
-        raise
+def start_mirror(desired: Desired, host: Host, is_ahead: bool = False) -> None:
+    """Leave the folder mounted with its sender. After an error this node is no Primary.
+
+    is_ahead: the service still runs on another method, so its files are only copied.
+    """
+    with open_poll(desired, host) as poll:
+        try:
+            _Start(poll, desired, host).run(is_ahead)
+        except BaseException:
+            with suppress(HaError):
+                process.deactivate(desired.config, Host())
+            raise
 
 
 class _Start:
@@ -45,7 +52,8 @@ class _Start:
         self._disk = MirrorDisk(desired.config, host)
         self._resource = self._disk.resource
 
-    def run(self) -> None:
+    def run(self, is_ahead: bool) -> None:
+        file_system = self._disk.file_system
         records = self._poll.await_quiet()
         if lack := records[self._local].half.lack:
             raise UnsafePlan(f"{self._local} cannot have a mirror: {lack}; {OTHER_WAYS}")
@@ -57,12 +65,44 @@ class _Start:
             self._go_on(term, source, records)
         process.send(self._desired, self._host)
         if source is None:
-            self._make_file_system()
-        else:
-            self._disk.file_system.mount()
-        self._disk.link_data(self._disk.file_system.live)
+            file_system.create()
+        file_system.mount()
+        if source is None:
+            file_system.make_live()
+        if self._disk.read().pairing.stage != MADE:
+            self._take_files(find_former(records), is_ahead)
+        if is_ahead:
+            return
+        with self._disk.opened():
+            self._disk.retire_former()
+            self._disk.link_data(file_system.live)
         if self._desired.service:
             refuse_leaving_mounts(self._desired.service, str(self._config.data))
+
+    def _take_files(self, former: str, is_ahead: bool) -> None:
+        """Copy what the folder has had so far. Until a majority has recorded the end of that, the original counts."""
+        data = self._config.data
+        with self._borrowing_former("" if is_ahead else former):
+            if former or self._disk.has_plain_data():
+                copy_tree(data.resolve(), self._disk.file_system.live, is_ahead, self._host)
+        stage = FORMATTED if is_ahead else MADE
+        self._host.replace(self._config.runtime(process.STAGE), stage)
+        if not self._host.wait(lambda: self._disk.read().pairing.stage == stage, CONNECT_SECONDS, 0.1):
+            raise ApplyError(f"the sender of mirrors does not record {self._config.path}; see {process.SENDER.log}")
+        self._tell_others(self._disk.read().pairing)
+
+    @contextmanager
+    def _borrowing_former(self, method: str) -> Iterator[None]:
+        """Have the newest copy of the earlier method here."""
+        if not method:
+            yield
+            return
+        desired = replace(self._desired, config=replace(self._config, method=method))
+        activate(desired, self._host)
+        try:
+            yield
+        finally:
+            load_method(desired.config).deactivate(desired.config, Host())
 
     def _record_pairing(self, pairing: Pairing) -> None:
         """Have a majority record it. This node is first, so it never knows less than another one."""
@@ -93,7 +133,7 @@ class _Start:
 
     def _begin_new(self, term: Term, records: Mapping[str, Record]) -> None:
         desired = self._desired
-        needed = sum(node_files.measure_trees(self._host, [str(self._config.data)]).values())
+        needed = sum(node_files.measure_trees(self._host, [f"{self._config.data}/"]).values())
         size = (self._config.headroom + (needed + needed // 4) // MB) * MB
         halves = {node: records[node].half for node in desired.peers if node in records}
         partner = find_nearest(halves, needed, desired.addresses)
@@ -175,13 +215,3 @@ class _Start:
             # From now on this node takes no orders from another one.
             self._host.replace(self._config.runtime(ORDERS), self._desired.orders, 0o600)
             self._resource.promote(is_new)
-
-    def _make_file_system(self) -> None:
-        """Until a majority knows that it is made, the next start begins anew."""
-        file_system = self._disk.file_system
-        file_system.create()
-        file_system.mount()
-        file_system.fill(self._config.data if self._disk.has_plain_data() else None)
-        if not self._host.wait(lambda: self._disk.read().pairing.is_made, CONNECT_SECONDS, 0.1):
-            raise ApplyError(f"the sender of mirrors has not noticed {file_system.live}; see {process.SENDER.log}")
-        self._tell_others(self._disk.read().pairing)
