@@ -93,9 +93,8 @@ def place_group(group: Group, project: Project, choices: Choices, ways: KnownWay
     reasons = [f"{name} {why}" for name, why in group.ties.items()]
     reasons += (found.loss for found in databases if found.database.product == SQLITE_WAL and not deployed_way)
     if stores and way in ("no", COPIES) and group.folders:
-        reasons.append(
-            f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}={SNAPSHOTS if ways.may_delay else MIRROR}')}"
-        )
+        safe = f"{stores[0]}={SNAPSHOTS if ways.may_delay else MIRROR}"
+        reasons.append(f"{stores[0]} is a store in one container; {_advise_way(group, choices, safe)}")
     if group.folders and way == "no":
         reasons.append(f"it writes to {', '.join(group.folders)}; {_advise_way(group, choices, f'{group.containers[0].name}=auto')}")
     group.pinned = next(iter(reasons), None)

@@ -218,5 +218,5 @@ def test_plain_files_are_taken_in_and_a_missing_btrfs_is_named(nodes):
     nodes.sh("n3", "rm $(which mkfs.btrfs)")
     request = write_request(try_senders, (["n2", "n3"], "snapshots"), {})
     said = nodes.sh("n1", f"printf %s {shlex.quote(request)} | {PROGRAM} answer")
-    assert '"n2": ""' in said and "install btrfs-progs, or replicate the folder by copies or on DRBD" in said
+    assert '"n2": ""' in said and "install btrfs-progs, or replicate the folder by copies or as a mirror" in said
     assert "trial" not in "".join(nodes.sh(name, f"ls {FOLDERS}; cat /proc/mounts") for name in nodes.names)

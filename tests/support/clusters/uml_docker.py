@@ -9,8 +9,8 @@ from tests.support.folders.mirror_nodes import SSHD, make_ssh_files
 # This kernel lacks the families ip and inet of nftables. So iptables is the legacy one, and a project's network gets its tables without
 # rules: only containers in the host's network can be reached.
 NFT = r"""#!/bin/sh
-[ "$1" = -f ] || exec /usr/sbin/nft.real "$@"
-sed '/^    /d; s/table inet/table netdev/' | /usr/sbin/nft.real "$@"
+[ "$1" = -f ] || { /usr/sbin/nft.real "$@" | sed -E 's/table bridge (\w+)_inet/table inet \1/'; exit; }
+sed -E '/^    /d; s/table inet (\w+)/table bridge \1_inet/' | /usr/sbin/nft.real "$@"
 """
 FURNISH = f"""
 blkid /dev/ubda >/dev/null || mkfs.ext4 -qm0 -Eassume_storage_prezeroed=1 /dev/ubda

@@ -74,7 +74,7 @@ def _back_up(database: str, outgoing: Outgoing) -> None:
     argv = [*confine_folder(SOURCE, outgoing.data, parent), sys.executable, "-IS", str(BACKUP), SOURCE, last, str(outgoing.draft)]
     with outgoing.add_file(database) as (original, copy):
         if (done := outgoing.host.run(argv, BACKUP_SECONDS)).code:
-            raise ApplyError(f"it changes all the time, and SQLite cannot read it ({done.words}); if that lasts, replicate it on DRBD")
+            raise ApplyError(f"it changes all the time, and SQLite cannot read it ({done.words}); if that lasts, replicate it as a mirror")
         copy_attributes(original, copy)
         # So that no comparison of times takes it for the original.
         os.utime(copy)

@@ -25,7 +25,7 @@ MKFS = ("mkfs.btrfs", "--quiet", "-K", "--metadata=single", "--data=single")
 # Smaller tree nodes, nodatacow and a file of zeros each save less than a fifth of a synced write, so they are not used.
 OPTIONS = "loop,noatime,nodev,nodiscard,flushoncommit"
 UNREADABLE = re.compile("wrong fs type|read superblock|needs cleaning|Input/output error")
-OTHER_WAYS = "or replicate the folder by copies or on DRBD: docs/folders.md"
+OTHER_WAYS = "or replicate the folder by copies or as a mirror: docs/folders.md"
 UPKEEP_SECONDS = 0.25
 SCRUB_SECONDS = 7 * 86400.0
 
