@@ -6,7 +6,7 @@ from osvc_ha import PROGRAM
 from tests.support.clusters.uml_docker import DockerLab
 from tests.support.runner.levels import why_not
 
-pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(3600), pytest.mark.skipif(bool(why_not("drbd")), reason=why_not("drbd") or "")]
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(5400), pytest.mark.skipif(bool(why_not("drbd")), reason=why_not("drbd") or "")]
 SERVICE = "notes/svc/app"
 SECONDS = 900
 PROJECT = r"""mkdir -p /root/notes/data /root/image/bin /root/image/www/cgi-bin; cd /root/image
@@ -36,8 +36,10 @@ def await_commits(lab):
 
 
 def import_project(lab):
+    """These nodes are too slow for short timers, and the first one has frozen itself while it waited for the others."""
+    lab.sh("n1", "om node unfreeze")
     lab.sh("n1", f"set -e; {PROJECT}")
-    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --movable app --yes 2>&1", 2 * SECONDS)
+    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --movable app --keep-timers --yes 2>&1", 2 * SECONDS)
     assert "with its files by mirror" in printed
 
 
@@ -69,11 +71,51 @@ def cut_power(lab, victim):
     lab.await_whole(SECONDS)
 
 
+def list_rows(lab):
+    return set(map(int, lab.sh("n1", ASK.format(page="list")).split()))
+
+
+def add_row(lab, number):
+    lab.until("a commit", lambda: lab.nodes["n1"].run(ASK.format(page=f"add?{number}"), 120).out.split(), [str(number)].__eq__, SECONDS)
+
+
+def run_command(lab, words):
+    return lab.sh("n1", f"cd /root/notes; {PROGRAM} {words} >/ctl/command.log 2>&1; code=$?; cat /ctl/command.log; exit $code", 2 * SECONDS)
+
+
+def change_way(lab, way):
+    before = list_rows(lab)
+    assert f"for its new way, {way}" in run_command(lab, f"import compose --replicate {way} --keep-timers --no-backup --yes")
+    assert list_rows(lab) == before
+    status = lab.nodes["n1"].run(f"{PROGRAM} status", 120).out
+    assert ("osvc-ha import compose --replicate mirror --yes" in " ".join(status.split())) == (way != "mirror")
+
+
+def restore_backup(lab):
+    before = list_rows(lab)
+    run_command(lab, "backup notes")
+    add_row(lab, 2)
+    run_command(lab, "restore notes --yes")
+    assert list_rows(lab) == before
+
+
+def leave_cluster(lab):
+    add_row(lab, 3)
+    before = list_rows(lab)
+    run_command(lab, "leave notes --yes")
+    assert set(map(int, lab.sh("n1", "sqlite3 /root/notes/data/notes.db 'SELECT n FROM t'").split())) == before
+    assert not any("cs:" in node.read("/proc/drbd") for node in lab.nodes.values())
+
+
 def test_a_project_on_a_mirror_loses_no_commit_with_any_node(agent, bench):
-    """First the node that runs it, then each of the others."""
+    """It then goes through the commands that touch its folder."""
     bench.clear()
     with DockerLab(agent) as lab:
         lab.make()
         import_project(lab)
         for victim in lab.names:
             cut_power(lab, victim)
+        for way in ("snapshots", "mirror"):
+            change_way(lab, way)
+        restore_backup(lab)
+        leave_cluster(lab)

@@ -16,7 +16,7 @@ FOLDERS = str(Path(HOME).parent)
 PROGRAMS = f"{sys.executable} -S {mirror_programs.__file__}"
 SECONDS = 240.0
 SSH_CONFIG = "StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\nIdentityFile /etc/ssh/lab\n"
-SSHD_CONFIG = "HostKey /etc/ssh/lab\nAuthorizedKeysFile /etc/ssh/lab.pub\nStrictModes no\nUsePAM yes\n"
+SSHD_CONFIG = "HostKey /etc/ssh/lab\nAuthorizedKeysFile /etc/ssh/lab.pub\nStrictModes no\nUsePAM yes\nSubsystem sftp internal-sftp\n"
 # Each login starts root's shell, and this machine's files for it may take seconds there.
 SSHD = """rm -f /root/.bashrc /root/.ssh/*; : >/etc/pam.d/sshd
 for step in auth account session; do echo "$step required pam_permit.so" >>/etc/pam.d/sshd; done
