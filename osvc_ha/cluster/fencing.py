@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, lasting_containers, name_container
-from osvc_ha.cluster.conventions import locate_application
+from osvc_ha.cluster.conventions import MIRROR, locate_application
 from osvc_ha.cluster.freezes import NODE, Report, Reports, find_persons_freeze
 from osvc_ha.cluster.majority import Backing, Standing, Terms, is_steady
 from osvc_ha.cluster.our_resources import is_of, values_of
@@ -44,6 +44,7 @@ class Duty(NamedTuple):
     may_pause: bool = False
     keeps_data: bool = False
     outlives_daemon: bool = False
+    has_mirror: bool = False
 
 
 class Elsewhere(NamedTuple):
@@ -125,6 +126,7 @@ def _describe_duty(service: Object, runs_here: bool, rivals: tuple[str, ...]) ->
         may_pause=directory is not None and is_all_in_containers,
         keeps_data=any(rid.partition("#")[0] in STORAGE_GROUPS for rid in resources),
         outlives_daemon=has_drbd or not is_on(service, service.env, STOP_WITHOUT_AGENT, True),
+        has_mirror=MIRROR in values_of(service, "folder", "method"),
     )
 
 

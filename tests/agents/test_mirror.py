@@ -71,6 +71,22 @@ def cut_power(lab, victim):
     lab.await_whole(SECONDS)
 
 
+def cut_cable(lab):
+    """The container there waits for its writes, and no engine can stop it. Back in the network, the node lets go of everything."""
+    victim = await_two_copies(lab, "n1")
+    other = next(name for name in lab.names if name != victim)
+    lab.sh(victim, f"setsid sh -c '{CLIENT.format(first=900000, ask=ASK.format(page='add?$n'))}' >/dev/null 2>&1 & echo $! >/run/client.pid")
+    await_commits(lab)
+    lab.cut(victim)
+    lab.until("a new Primary", lambda: any("ro:Primary" in lab.nodes[name].read("/proc/drbd") for name in {*lab.names} - {victim}), bool, SECONDS)
+    lab.heal()
+    lab.until("its stop", lambda: [(one.avail, one.state) for one in lab.instances(other, SERVICE).values()].count(("down", "idle")), (2).__eq__, SECONDS)
+    await_commits(lab)
+    lab.sh(victim, "kill $(cat /run/client.pid)")
+    assert "ro:Primary" not in lab.nodes[victim].read("/proc/drbd")
+    assert read_confirmed(lab) - set(map(int, lab.sh(other, ASK.format(page="list")).split())) == set()
+
+
 def list_rows(lab):
     return set(map(int, lab.sh("n1", ASK.format(page="list")).split()))
 
@@ -115,6 +131,7 @@ def test_a_project_on_a_mirror_loses_no_commit_with_any_node(agent, bench):
         import_project(lab)
         for victim in lab.names:
             cut_power(lab, victim)
+        cut_cable(lab)
         for way in ("snapshots", "mirror"):
             change_way(lab, way)
         restore_backup(lab)

@@ -16,7 +16,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import freezer, processes
 from osvc_ha.machine.daemon import end
 from osvc_ha.machine.one_offs import list_one_offs
-from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.errors import ApplyError, HaError
 
 TERM_SECONDS = 1.0
 # The variables by which each agent knows the processes of a service.
@@ -62,7 +62,9 @@ class Pauses:
         pids += [pid for one in self._freezers.get(path, ()) for pid in freezer.list_pids(one)]
         # A paused process cannot handle a signal.
         gentle = () if is_paused else ((signal.SIGTERM, TERM_SECONDS),)
-        end(path, lambda: list(filter(self._host.alive, pids)), self._host, *gentle)
+        # A killed process may wait for a mirror's majority. It never runs again, and the folder's stop ends that wait.
+        with suppress(*((ApplyError,) if duty.has_mirror else ())):
+            end(path, lambda: list(filter(self._host.alive, pids)), self._host, *gentle)
         self._freezers.pop(path, None)
 
     def _mark(self, duty: Duty) -> None:

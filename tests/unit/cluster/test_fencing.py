@@ -87,6 +87,7 @@ def test_an_application_of_the_templates_is_paused(agent, folder):
         config |= sections_in((TEMPLATES / agent / f"{name}.conf").read_text(), name)
     duty = find_duties(cluster_of(replace(SHOP, config=config)), IDLE, {})[PATH]
     assert (duty.may_pause, duty.keeps_data, duty.programs) == (True, bool(folder), ())
+    assert duty.has_mirror == (folder == "folder-mirror")
     assert duty.directory == "/run/osvc_ha/applications/prod.shop"
     assert not find_duties(cluster_of(replace(SHOP, config={**config, "ip#1": {}})), IDLE, {})[PATH].may_pause
 
