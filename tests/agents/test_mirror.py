@@ -36,8 +36,7 @@ def await_commits(lab):
 
 
 def import_project(lab):
-    """These nodes are too slow for short timers, and the first one has frozen itself while it waited for the others."""
-    lab.sh("n1", "om node unfreeze")
+    """These nodes are too slow for short timers."""
     lab.sh("n1", f"set -e; {PROJECT}")
     printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --movable app --keep-timers --yes 2>&1", 2 * SECONDS)
     assert "with its files by mirror" in printed
@@ -75,12 +74,21 @@ def cut_cable(lab):
     """The container there waits for its writes, and no engine can stop it. Back in the network, the node lets go of everything."""
     victim = await_two_copies(lab, "n1")
     other = next(name for name in lab.names if name != victim)
-    lab.sh(victim, f"setsid sh -c '{CLIENT.format(first=900000, ask=ASK.format(page='add?$n'))}' >/dev/null 2>&1 & echo $! >/run/client.pid")
+    lab.sh(
+        victim, f"setsid sh -c '{CLIENT.format(first=900000, ask=ASK.format(page='add?$n'))}' >/dev/null 2>&1 & echo $! >/run/client.pid"
+    )
     await_commits(lab)
     lab.cut(victim)
-    lab.until("a new Primary", lambda: any("ro:Primary" in lab.nodes[name].read("/proc/drbd") for name in {*lab.names} - {victim}), bool, SECONDS)
+    lab.until(
+        "a new Primary", lambda: any("ro:Primary" in lab.nodes[name].read("/proc/drbd") for name in {*lab.names} - {victim}), bool, SECONDS
+    )
     lab.heal()
-    lab.until("its stop", lambda: [(one.avail, one.state) for one in lab.instances(other, SERVICE).values()].count(("down", "idle")), (2).__eq__, SECONDS)
+    lab.until(
+        "its stop",
+        lambda: [(one.avail, one.state) for one in lab.instances(other, SERVICE).values()].count(("down", "idle")),
+        (2).__eq__,
+        SECONDS,
+    )
     await_commits(lab)
     lab.sh(victim, "kill $(cat /run/client.pid)")
     assert "ro:Primary" not in lab.nodes[victim].read("/proc/drbd")

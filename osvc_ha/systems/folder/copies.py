@@ -7,7 +7,6 @@ from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from osvc_ha.cluster.addresses import addresses_of
 from osvc_ha.cluster.conventions import MIRROR, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -23,6 +22,7 @@ from .client.starting import copy_ahead, start_folder
 from .client.trial import try_sending
 from .config import Config, parse
 from .plan import desired as find_desired
+from .plan import find_addresses
 from .state import MADE, Desired, Record
 
 
@@ -50,7 +50,7 @@ def _lend_folder(path: str, method: str, cluster: Cluster, host: Host) -> Iterat
     # What an earlier try has left is replaced, however old it is.
     config = replace(parse({"path": path, "method": method}), max_age=0.0, final_timeout=LONGEST)
     peers = tuple(node for node in cluster.alive() if node != cluster.local)
-    addresses = addresses_of(cluster, cluster.alive()) if config.is_mirror else {}
+    addresses = find_addresses(config, cluster, cluster.alive())
     desired = Desired(Verb.START, config, cluster.local, peers, peers, peers, addresses=addresses)
     try:
         start_folder(desired, host)

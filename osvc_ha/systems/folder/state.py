@@ -56,7 +56,7 @@ class Pairing(NamedTuple):
 
     holders: the nodes that have every confirmed write. pair: the two nodes that DRBD connects, or is to connect.
     bond: is new with each pair, and is the password of its connection. stage: one of those above.
-    passed: node -> the number of the term that has gone on without that node's newer data.
+    passed: node -> the number of the term that has gone on without that node's newer data. origin: is new with each file system.
     """
 
     term: Term = Term()
@@ -66,6 +66,7 @@ class Pairing(NamedTuple):
     bond: str = ""
     stage: str = NEW
     passed: Mapping[str, int] = {}
+    origin: str = ""
 
     @property
     def age(self) -> tuple[Term, int]:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from osvc_ha.machine.parallel import of_each
 from tests.support.folders.folder_nodes import DATA, HOME
 from tests.support.folders.mirror_nodes import FOLDERS, MirrorLab
 
@@ -103,6 +104,21 @@ def test_writes_that_a_person_gives_up_are_set_aside(lab):
     lab.boot("n1")
     lab.says("n2", "n1 has set aside files")
     assert lab.sh("n1", f"debugfs -R 'cat live/late' {HOME}/aside/*/ext4.img") == "late"
+
+
+def test_several_folders_start_and_fail_over_at_once(lab):
+    """They share one sender, and each gets its own devices and port."""
+    names = [f"more{number}" for number in range(4)]
+    of_each(lambda service: lab.do("n1", "start", service=service), names)
+    for service in names:
+        lab.sh("n1", f"echo {service} >{FOLDERS}/prod.{service}/data/name; sync")
+        lab.await_holders("n1", "n2", service=service)
+    lab.nodes["n1"].kill()
+    of_each(lambda service: lab.do("n2", "start", service=service), names)
+    assert lab.sh("n2", f"cat {FOLDERS}/prod.more*/data/name").split() == names
+    lab.boot("n1")
+    for node in ("n2", "n1", "n3"):
+        of_each(lambda service, node=node: lab.do(node, "unprovision", service=service), names)
 
 
 def test_a_removed_service_leaves_nothing_in_the_kernel(lab):

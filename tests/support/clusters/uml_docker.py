@@ -27,8 +27,8 @@ test -e /usr/sbin/nft.real || mv /usr/sbin/nft /usr/sbin/nft.real; cp /ctl/etc/n
 DOCKER = "DOCKER_RAMDISK=1 setsid dockerd --log-level=warn >/var/log/dockerd.log 2>&1 &"
 
 
-class DockerLab(AgentLab):
-    memory, disk = 1536, 8192
+class SshLab(AgentLab):
+    memory, disk = 768, 8192
     poll_seconds = 2.0
 
     def files(self, name):
@@ -36,11 +36,21 @@ class DockerLab(AgentLab):
         (self.directory / "ctl" / name / "disk/usr/bin/ssh").unlink()
         return {**files, **make_ssh_files(self.directory), "nft": NFT, "furnish": files["furnish"] + FURNISH}
 
+    def make(self):
+        """The node that was first has frozen itself, while it waited for the others."""
+        super().make()
+        for name in self.names:
+            self.order(name, "thaw_node")
+
+    def sh(self, name, script, seconds=300):
+        return self.nodes[name].must(script, seconds)
+
+
+class DockerLab(SshLab):
+    memory = 1024
+
     def start_daemons(self, name):
         node = self.nodes[name]
         node.must(DOCKER)
         self.until(f"{name}: Docker", lambda: node.run("docker version", 120).code, (0).__eq__, 300)
         super().start_daemons(name)
-
-    def sh(self, name, script, seconds=300):
-        return self.nodes[name].must(script, seconds)

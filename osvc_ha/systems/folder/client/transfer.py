@@ -94,7 +94,9 @@ class Transfer:
                 if not is_too_long(name.rpartition("/")[0]) and read_type(self._data, name):
                     self.left_out[name] = TOO_LONG
             elif (facts := stat_entry(self._data, name)) and facts.st_size > max(disk_size, LARGEST_SPARSE):
-                self.left_out[name] = f"it is a sparse file of {facts.st_size >> 30} GB, which takes hours to read; replicate it as a mirror"
+                self.left_out[name] = (
+                    f"it is a sparse file of {facts.st_size >> 30} GB, which takes hours to read; replicate it as a mirror"
+                )
             elif name in self._database_files:
                 self._again.add(name)
             elif database := find_database(self._data, name):

@@ -50,12 +50,12 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     staying = [instance.node for instance in instances if not instance.leaving and not cluster.node(instance.node).held]
     # A daemon that has just returned reports no instance yet.
     yielding = tuple(node for node in alive if node not in staying)
-    addresses = _find_addresses(config, cluster, service.scope) if verb is Verb.START else {}
+    addresses = find_addresses(config, cluster, service.scope) if verb is Verb.START else {}
     return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard, yielding, addresses)
 
 
-def _find_addresses(config: Config, cluster: Cluster, nodes: Sequence[str]) -> dict[str, str]:
-    """The other methods need them only to take over from a mirror, which has had them."""
+def find_addresses(config: Config, cluster: Cluster, nodes: Sequence[str]) -> dict[str, str]:
+    """Return the nodes' addresses. The other methods need them only to take over from a mirror, which then says so."""
     with suppress(*(() if config.is_mirror else (ConfigError,))):
         return addresses_of(cluster, nodes)
     return {}

@@ -89,6 +89,12 @@ def _refuse_new_folder(records: Mapping[str, Record], pairing: Pairing, desired:
             raise UnsafePlan(f"the folder is empty here, and {node} has files in it; start {config.path} there first")
 
 
+def is_passed_over(known: Pairing, new: Pairing, node: str) -> bool:
+    """May a node's file have writes that the new Pairing's holders lack? Only ``allow_start_alone`` leads there."""
+    is_another_folder = known.stage == MADE and new.origin != known.origin
+    return is_another_folder or known.term.number < new.passed.get(node, 0)
+
+
 def choose_partner(halves: Mapping[str, Half], taken: int, round_trips: Mapping[str, float]) -> str | None:
     """Return the nearest node with room. Of those that are about as near, the first one: the agents would move the service there.
 

@@ -11,7 +11,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.systems.folder.client.mirror.room import Usage, plan_growth, plan_withheld
 from osvc_ha.systems.folder.config import parse
 from osvc_ha.systems.folder.plan import notes
-from osvc_ha.systems.folder.plan.mirror import MB, choose_partner, choose_source
+from osvc_ha.systems.folder.plan.mirror import MB, choose_partner, choose_source, is_passed_over
 from osvc_ha.systems.folder.state import FORMATTED, MADE, Actual, Desired, Device, Half, Pairing, Record, Standby, Term
 
 CONFIG = parse({"path": "prod/svc/shop", "method": "mirror"})
@@ -59,6 +59,13 @@ def test_a_start_that_might_lose_a_write_is_refused(nodes, words):
 def test_a_person_can_give_the_last_writes_up():
     """Even without a majority."""
     assert find_source("n2", replace(CONFIG, allow_start_alone=True), n2=(ALONE, WHOLE)) == "n2"
+
+
+def test_data_is_kept_when_a_person_has_begun_an_empty_folder_without_it():
+    """A node that leaves the pair of its own folder deletes its file."""
+    later = Pairing(Term(9, "n3", "b"), 0, ("n2", "n3"), stage=MADE)
+    assert not is_passed_over(BOTH, later, "n1")
+    assert is_passed_over(BOTH, later._replace(origin="b"), "n1")
 
 
 def test_of_two_failed_disks_the_one_that_failed_later_counts():

@@ -14,7 +14,7 @@ from osvc_ha.systems.folder.client.disk import RECORD, Disk
 from osvc_ha.systems.folder.client.methods import load_method
 from osvc_ha.systems.folder.client.saved_half import SavedHalf, read_saved_half, remove_saved_half, write_saved_half
 from osvc_ha.systems.folder.config import ORDERS, Config
-from osvc_ha.systems.folder.plan.mirror import MB
+from osvc_ha.systems.folder.plan.mirror import MB, is_passed_over
 from osvc_ha.systems.folder.state import NEW, Half, Pairing, Record
 
 from .file_system import FileSystem
@@ -142,7 +142,7 @@ class MirrorDisk(Disk):
         """Record a Pairing, unless a later one is known. Data that a start has passed over is set aside."""
         if pairing.age <= record.pairing.age:
             return record
-        if record.half.size and record.pairing.term.number < pairing.passed.get(local, 0):
+        if record.half.size and is_passed_over(record.pairing, pairing, local):
             self._set_file_aside()
         self.write(record._replace(pairing=pairing))
         return self.read()

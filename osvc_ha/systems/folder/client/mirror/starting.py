@@ -33,6 +33,8 @@ def start_mirror(desired: Desired, host: Host, is_ahead: bool = False) -> None:
 
     is_ahead: the service still runs on another method, so its files are only copied.
     """
+    if desired.local not in desired.addresses:
+        raise UnsafePlan(f"a mirror needs the address of {desired.local}; run `osvc-ha doctor --fix` there")
     with open_poll(desired, host) as poll:
         try:
             _Start(poll, desired, host).run(is_ahead)
@@ -140,7 +142,7 @@ class _Start:
         if partner is None and halves:
             reasons = "; ".join(f"{node}: {explain_unfit(half, needed) or 'its address is not known'}" for node, half in halves.items())
             raise UnsafePlan(f"no node can have the second copy ({reasons}); {OTHER_WAYS}")
-        pairing = make_pair(Pairing(term), self._local, partner or self._local)
+        pairing = make_pair(Pairing(term, origin=term.nonce), self._local, partner or self._local)
         self._record_pairing(pairing)
         self._enter_pair(size)
         if partner:
