@@ -23,6 +23,7 @@ FORMS = {
     "app": (("--env image=example/shop:1 --env engine=podman --kw container#1main.type=podman", 3),),
     "folder-copies": (("", 3),),
     "folder-snapshots": (("", 3),),
+    "folder-mirror": (("", 3),),
     "folder-drbd": (("--env nodes='n1 n2'", 2),),
     "dns": (
         ("--env domain=ha.lab --env token_file=/etc/osvc_ha/credentials/cloudflare", 3),

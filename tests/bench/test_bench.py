@@ -23,6 +23,8 @@ HERE = Path(__file__).parent
 PROMISED = (
     ("observing", "known gap", 1.0, None),
     ("observing", "share of a reconcile", 3.0, None),
+    ("mirror_cuts", "confirmed commits lost", 0, 0),
+    ("mirror_cuts", "oldest closed file", None, 0.2),
     ("snapshot_cuts", "beyond what the status had shown", 0, 0),
     ("snapshot_costs", "lag at 0 ms", 3.0, None),
     ("snapshot_costs", "lag at 100 ms", 5.0, None),

@@ -137,7 +137,7 @@ def test_only_a_format_loads_a_record() -> None:
     """planner/records.py checks its number and its types. What these files parse has no shape of ours, or ends with a boot."""
     of_others = {"agents/sources/engine_rules.py", "machine/extras.py", "systems/patroni/client/given.py"}
     copies_of_configs = {"agents/last_keywords.py", "agents/config_memory.py", "cli/import_folder.py"}
-    below_run = {"systems/haproxy/client/loading.py", "systems/folder/client/sender.py", "systems/folder/client/snapshots/process.py"}
+    below_run = {"systems/haproxy/client/loading.py", "systems/folder/client/sender.py", "systems/folder/client/shared_sender.py"}
     below_run.add("systems/network/client/udp_proxy.py")
     assert find_files(parses_stored_json) - of_others - copies_of_configs - below_run == set()
 

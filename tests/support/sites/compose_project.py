@@ -40,7 +40,12 @@ def written():
     return {str(file): file.read_text() for file in Path("opensvc").rglob("*") if file.is_file()}
 
 
-def cluster_with(result=None):
+def cluster_with_delay():
+    """Its owner has accepted that folders lose their last seconds."""
+    return cluster_with(labels={"osvc_ha_folders": "delayed"})
+
+
+def cluster_with(result=None, labels=None):
     objects = {}
     if result:
         instances = {node: Instance(node, "up") for node in NODES}
@@ -49,7 +54,7 @@ def cluster_with(result=None):
         scope = tuple(service.config["env"]["nodes"].replace("{clusternodes}", " ".join(NODES)).split())
         instances = {node: Instance(node, "up" if node == "n1" else "down") for node in scope}
         objects[service.group.path] = Object(service.group.path, scope, instances, "failover", "ha", service.config)
-    return Cluster("id", "lab", "n1", {name: Node(name, True) for name in NODES}, objects, "3")
+    return Cluster("id", "lab", "n1", {name: Node(name, True, labels=labels or {}) for name in NODES}, objects, "3")
 
 
 def convert(text, cluster=None, **choices):

@@ -42,6 +42,8 @@ NEAR = {
     "systems/application/client/__init__.py": "connects a network namespace, and no socket",
     "systems/application/client/watcher.py": "this node's containers",
     "systems/folder/client/sqlite_backup.py": "SQLite files of this node",
+    "systems/folder/client/mirror/disk.py": "DRBD, which connects by itself",
+    "machine/distance.py": "it measures the distance",
     "systems/dns/": "the provider, with the keyword's time-out",
     "systems/mongo/drill.py": "a client, with the time-outs of an application",
     "systems/network/client/udp_proxy.py": "datagrams, for whose answers nothing waits",

@@ -1,4 +1,4 @@
-"""`--replicate auto`, and the folders by snapshots that it chooses."""
+"""`--replicate auto`, and the ways that it chooses."""
 
 import re
 from pathlib import Path
@@ -6,12 +6,21 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.admin.doctor.planned import template_of
-from osvc_ha.admin.operations.folders import way_of, without_folder
+from osvc_ha.admin.operations.folders import list_delayed_folders, way_of, without_folder
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.project.translate.services import refuse_deploy
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
-from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
+from tests.support.sites.compose_project import (  # noqa: F401
+    bind,
+    cluster_with,
+    cluster_with_delay,
+    convert_resolved,
+    importer,
+    make_files,
+    project,
+    written,
+)
 from tests.support.sites.compose_stack import COMPOSE
 
 pytestmark = pytest.mark.skipif(not Path(COMPOSE).exists(), reason="no docker-compose")
@@ -32,10 +41,11 @@ def convert_image(image, cluster=None, way="auto", **choices):
     ],
 )
 @pytest.mark.parametrize("agent", ["2.1", "3"])
-def test_auto_chooses_a_safe_way_and_says_why(image, files, words, agent):
+def test_auto_chooses_a_mirror_or_with_the_label_a_safe_way_and_says_why(image, files, words, agent):
     """The service's config has that way."""
     make_files(files)
-    result = convert_image(image, agent=agent)
+    assert way_of(convert_image(image, agent=agent).services[0].config) == "mirror"
+    result = convert_image(image, cluster_with_delay(), agent=agent)
     assert list(result.places()) == [f"shop/svc/web (web): fails over, with its files by {words}"]
     assert way_of(result.services[0].config) == words.partition(",")[0]
 
@@ -47,6 +57,18 @@ def test_auto_keeps_the_way_of_a_deployed_service_and_another_way_is_refused():
     assert way_of(result.services[0].config) == "copies"
     with pytest.raises(UnsafePlan, match="by copies, and would be left behind"):
         refuse_deploy(convert_image("own:1", cluster, "snapshots"), cluster)
+
+
+@pytest.mark.parametrize(("old", "new"), [("copies", "mirror"), ("snapshots", "mirror"), ("mirror", "copies"), ("mirror", "snapshots")])
+def test_a_deployed_service_changes_to_or_from_a_mirror(old, new):
+    """Until it is one, the status names the command."""
+    cluster = cluster_with(convert_image("own:1", way=old))
+    refuse_deploy(result := convert_image("own:1", cluster, new), cluster)
+    assert way_of(result.services[0].config) == new
+    advice = (
+        "shop/svc/web: a power cut loses the last seconds of writes; to lose none, run in the directory of shop: osvc-ha import compose"
+    )
+    assert list_delayed_folders(cluster) == ([] if old == "mirror" else [f"{advice} --replicate mirror --yes"])
 
 
 def test_an_import_without_replication_prints_the_command_that_lets_everything_move(run):

@@ -5,7 +5,7 @@ import pytest
 from osvc_ha.admin.audit.profiles import read_profile
 from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.project.translate.summary import summarise
-from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
+from tests.support.sites.compose_project import bind, cluster_with, cluster_with_delay, convert_resolved, project  # noqa: F401
 
 DATA = {
     "mariadb:11": "/var/lib/mysql",
@@ -21,7 +21,7 @@ LOOP = (
 
 
 def convert(services):
-    return convert_resolved(services, None, replicate=("auto",))
+    return convert_resolved(services, cluster_with_delay(), replicate=("auto",))
 
 
 @pytest.mark.parametrize(

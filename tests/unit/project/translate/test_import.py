@@ -82,7 +82,7 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
         ({"volumes": ["/var/run/docker.sock:/s"]}, "because web mounts /var/run/docker.sock"),
         ({"volumes": ["/etc/localtime:/etc/localtime"]}, "(web): fails over\n"),
         ({"devices": ["/dev/null"]}, "because web uses a device"),
-        ({"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]}, "`--replicate web=snapshots` lets it move"),
+        ({"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]}, "`--replicate web=mirror` lets it move"),
         ({"image": "mariadb:11"}, "is a store without a volume"),
         ({"ports": ["192.0.2.1:53:53/udp"]}, "because web publishes 53/udp as a range or on one address"),
         ({"ports": ["127.0.0.1:53:53/udp"]}, "web.ports.0.host_ip: it gets no listener"),

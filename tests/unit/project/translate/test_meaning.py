@@ -68,7 +68,7 @@ def test_the_advice_for_drbd_works_without_a_cluster(run):
         "blog": {"depends_on": ["db"]},
     }
     advice = " ".join(re.findall("`(--replicate .*?)`", run(services, "--replicate=copies").out))
-    said = run(services, *advice.replace("snapshots", "drbd:1G").split()).out
+    said = run(services, *advice.replace("mirror", "drbd:1G").split()).out
     assert "(db): fails over, with its files by drbd:1G" in said and "(web): fails over, with its files by copies" in said
     assert "second-node stands for" in said and "second-node" not in written()["opensvc/import.yaml"]
 

@@ -32,10 +32,10 @@ def read_report(result):
 
 
 @pytest.mark.parametrize("name", ["pg/16/main/PG_VERSION", "ibdata1", "a/WiredTiger.wt", "a/master.mdf", "data.ms/VERSION", "_dbs.couch"])
-def test_the_files_of_a_server_need_snapshots_whatever_its_image(name):
+def test_the_files_of_a_server_need_a_mirror_whatever_its_image(name):
     """An embedded database beside them does not hide them."""
     make_files({f"data/{name}": "", "data/data.mdb": ""})
-    assert "stays on n1, because web is a store in one container; `--replicate web=snapshots`" in read_report(convert_mount("data"))
+    assert "stays on n1, because web is a store in one container; `--replicate web=mirror`" in read_report(convert_mount("data"))
 
 
 def test_a_server_is_found_in_a_volume_and_before_its_first_start(run, monkeypatch):
@@ -77,7 +77,8 @@ def test_import_folder_copies_no_database_unless_it_is_told_to(names):
     make_files({f"data/{name}": "" for name in names})
     source = os.path.realpath("data")
     default = next(option.default for option in one_folder.params if option.name == "way")
-    assert choose_way(default, {}, source) == ("snapshots", [])
+    assert choose_way(default, {}, source) == ("mirror", [])
+    assert choose_way(default, {}, source, may_delay=True) == ("snapshots", [])
     with pytest.raises(ConfigError, match="accept that with --replicate copies"):
         choose_way(default, {"fs#0folder": {}}, source)
     way, (warning,) = choose_way("copies", {}, source)

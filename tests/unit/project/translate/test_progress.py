@@ -28,7 +28,9 @@ def fill(tmp_path, say):
     write(tmp_path / "app.db", 2)
 
     def reach(node, seconds):
-        return SimpleNamespace(ask=lambda function, paths: function(Host(), [f"{tmp_path / node}{path}" for path in paths]))
+        return SimpleNamespace(
+            ask=lambda function, paths, left_out: function(Host(), [f"{tmp_path / node}{path}" for path in paths], left_out)
+        )
 
     sources = {"uploads": str(tmp_path / "uploads"), "app.db": str(tmp_path / "app.db"), "new": ""}
     return filling.Filling(SHOP, {}, sources, SimpleNamespace(host=Host(), reach=reach, say=say))

@@ -210,7 +210,5 @@ def test_a_database_and_its_files_are_offered_one_snapshot(run):
         "blog": {"volumes": ["./files:/files"], "depends_on": ["db"]},
         "db": {"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]},
     }
-    assert "`--together blog,db` puts both into one snapshot" in run(services).out
-    assert (
-        "shop/svc/blog (db, blog): fails over, with its files by snapshots" in run(services, "--replicate=auto", "--together=blog,db").out
-    )
+    assert "`--together blog,db` puts both into one snapshot" in run(services, "--replicate=snapshots").out
+    assert "shop/svc/blog (db, blog): fails over, with its files by snapshots" in run(services, "--together=blog,db").out

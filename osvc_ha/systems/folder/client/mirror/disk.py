@@ -11,11 +11,11 @@ from osvc_ha.cluster.conventions import COPIES, SNAPSHOT_DISK, SNAPSHOTS
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.client.disk import RECORD, Disk
-from osvc_ha.systems.folder.client.methods import load_method
 from osvc_ha.systems.folder.client.saved_half import SavedHalf, read_saved_half, remove_saved_half, write_saved_half
 from osvc_ha.systems.folder.config import ORDERS, Config
 from osvc_ha.systems.folder.plan.mirror import MB, is_passed_over
 from osvc_ha.systems.folder.state import NEW, Half, Pairing, Record
+lazy from osvc_ha.systems.folder.client.snapshots.disk import SnapshotDisk
 
 from .file_system import FileSystem
 from .programs import explain_lack, load_modules
@@ -105,8 +105,8 @@ class MirrorDisk(Disk):
     def retire_former(self) -> None:
         """Set the files of the earlier method aside, because the mirror has the data now."""
         if method := self._find_former():
-            config = replace(self.config, method=method)
-            load_method(config).open_disk(config, self._host).abandon()
+            kind = SnapshotDisk if method == SNAPSHOTS else Disk
+            kind(replace(self.config, method=method), self._host).abandon()
 
     def abandon(self) -> None:
         """Leave nothing of the mirror from which a later service would start."""
