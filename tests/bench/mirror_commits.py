@@ -1,7 +1,7 @@
 """A commit in a mirror, against ext4 on plain DRBD.
 
-Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of 15 commits of
-SQLite. With a rollback journal each commit closes a file, which makes the mirror flush.
+Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's commits: 200
+at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush.
 """
 
 from __future__ import annotations
@@ -43,8 +43,9 @@ def measure(runs: int, say: Say) -> list[Case]:
         lab.sh("n1", f"set -e; {MOUNT}; mount -o noatime /dev/drbd5 /srv/data")
         for (milliseconds, journal), case in CASES.items():
             lab.set_round_trip(milliseconds / 1000)
+            count = 9 if milliseconds else 200
             folders = (DATA, "/srv/data") * runs
-            times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {folder} {journal} 15")) for folder in folders]
+            times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {folder} {journal} {count}")) for folder in folders]
             say(f"{milliseconds} ms, {journal}: {' '.join(f'{time:.0f}' for time in times)}")
             cases.append(replace(case, runs=tuple(times[::2]), baseline=tuple(times[1::2])))
     return cases

@@ -89,7 +89,7 @@ def describe_mirror_cost(cluster: Cluster) -> list[str]:
     if nearest is None or trips[nearest] >= PROBE_SECONDS:
         return []
     milliseconds = 1000 * trips[nearest]
-    cost = f"a commit in a mirror will take about {math.ceil(TRIPS_OF_A_COMMIT * milliseconds)} ms more"
+    cost = f"a commit in a mirror will take at least {math.ceil(TRIPS_OF_A_COMMIT * milliseconds)} ms more"
     return [
         f"{cost}, because {nearest} is {milliseconds:.1f} ms away; `--replicate snapshots` does not wait, and can lose the last seconds"
     ]
