@@ -1,11 +1,13 @@
-"""A commit in a mirror, against ext4 on plain DRBD.
+"""A commit in a mirror, against ext4 on plain DRBD, and its start.
 
 Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's commits: 200
-at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush.
+at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush. A start is that of a planned move. Programs start
+about ten times as slowly on these nodes as on a server.
 """
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 
 from stage import Say
@@ -20,7 +22,8 @@ CASES = {
     for milliseconds in (0, 20, 100)
     for journal, title in (("wal", "WAL"), ("delete", "a rollback journal"))
 }
-FIGURES = tuple(CASES.values())
+START = Case("mirror: a start, beyond that of a folder by snapshots", "s", (), 2.0)
+FIGURES = (START, *CASES.values())
 PLAIN = f"""cd {FOLDERS}; truncate -s 256M plain; truncate -s 8M notes; losetup --direct-io=on /dev/loop6 plain; losetup /dev/loop7 notes
 cat >/etc/drbd.d/plain.res <<END
 resource plain {{ device /dev/drbd5; disk /dev/loop6; meta-disk /dev/loop7;
@@ -32,11 +35,11 @@ MOUNT = "drbdadm new-current-uuid --clear-bitmap plain/0; drbdadm primary plain;
 
 def measure(runs: int, say: Say) -> list[Case]:
     """The two take turns."""
-    cases = []
     with MirrorLab() as lab:
         lab.boot()
         lab.do("n1", "start")
         lab.await_holders("n1", "n2")
+        cases = [replace(START, runs=_time_starts(lab, runs))]
         for name in ("n1", "n2"):
             lab.sh(name, f"set -e; {PLAIN}")
         lab.expect("plain DRBD", lambda: " 5: cs:Connected" in lab.nodes["n1"].read("/proc/drbd"))
@@ -46,6 +49,22 @@ def measure(runs: int, say: Say) -> list[Case]:
             count = 9 if milliseconds else 200
             folders = (DATA, "/srv/data") * runs
             times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {folder} {journal} {count}")) for folder in folders]
-            say(f"{milliseconds} ms, {journal}: {' '.join(f'{time:.0f}' for time in times)}")
+            say(f"{milliseconds} ms, {journal}: {' '.join(f'{one:.0f}' for one in times)}")
             cases.append(replace(case, runs=tuple(times[::2]), baseline=tuple(times[1::2])))
     return cases
+
+
+def _time_starts(lab: MirrorLab, runs: int) -> tuple[float, ...]:
+    """Both folders go to n2 and back, and are then stopped or on n1."""
+    lab.do("n1", "start", "method=snapshots", service="snapshots")
+    differences = []
+    for old, new in (("n1", "n2"), ("n2", "n1")) * ((runs + 1) // 2):
+        seconds = []
+        for service, method in (("files", "method=mirror"), ("snapshots", "method=snapshots")):
+            lab.do(old, "stop", method, service=service)
+            began = time.monotonic()
+            lab.do(new, "start", method, service=service)
+            seconds.append(time.monotonic() - began)
+        differences.append(seconds[0] - seconds[1])
+    lab.do("n1", "stop", "method=snapshots", service="snapshots")
+    return tuple(differences)

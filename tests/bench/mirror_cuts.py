@@ -1,7 +1,7 @@
-"""Power cuts under SQLite, in a mirror.
+"""Power cuts under MariaDB and SQLite, in a mirror.
 
-Three User-Mode-Linux nodes have real DRBD, and every other run has a round trip of 20 ms. A program commits a row and closes a file
-without a sync, every 50 ms. The active node or its partner loses its power. In a third of the runs the folder has just begun to grow, and
+Three User-Mode-Linux nodes have real DRBD, and every other run has a round trip of 20 ms. A program commits a row to both and closes
+a file without a sync, every 50 ms. The active node or its partner loses its power. In a third of the runs the folder has just begun to grow, and
 in another third the last cut's copy is not awaited. The service then starts on any other node.
 """
 
@@ -18,19 +18,24 @@ from tests.support.folders.folder_nodes import DATA
 from tests.support.folders.mirror_nodes import MirrorLab
 
 LEAST_RUNS = 30
-COMMITS = Case("SQLite in a mirror, power cut: confirmed commits lost", "commits", (), 0, 0)
+COMMITS = Case("MariaDB and SQLite in a mirror, power cut: confirmed commits lost", "commits", (), 0, 0)
 FILES = Case("mirror, power cut: age of the oldest closed file that is lost, less three round trips", "s", (), None, 0.2)
 FIGURES = (COMMITS, FILES)
 GROW = f"setsid fallocate -l 60M {DATA}/large-$RANDOM$$ >/dev/null 2>&1 &"
 
 
+class RoomyLab(MirrorLab):
+    memory = 512
+
+
 def measure(runs: int, say: Say) -> list[Case]:
     """The numbers are seeded."""
     chance, commits, ages, known = random.Random(1), [], [], set()
-    with MirrorLab("partner_timeout=5", "headroom=200") as lab:
+    with RoomyLab("partner_timeout=5", "headroom=200") as lab:
         lab.boot()
         active = "n1"
         lab.do(active, "start")
+        lab.write(active, "mkdir mariadb")
         lab.begin_writing(active)
         for run in range(runs):
             round_trip = 0.02 * (run % 2)

@@ -3,7 +3,7 @@
 #   SECONDS_FOR_APT  how long to wait for a locked apt     PACKAGES  those that are missing
 #   UNITS            which these must not start            VENDOR    the agent's line for apt, if the agent is missing
 #   AGENT_VERSION    the other nodes' version, or empty    COMPOSE   not empty where the distribution has none
-#   WHEEL            osvc_ha, or empty if it is installed
+#   WHEEL            osvc_ha, or empty if it is installed  MODULES  packages with DRBD, which the archive may no longer have
 
 CACHE=/var/cache/osvc_ha
 LOG=/var/log/osvc-ha-init.log
@@ -89,6 +89,7 @@ provide() (
     test -z "$UNITS" || systemctl mask $UNITS
     test -z "$PACKAGES$VENDOR$WAS_INTERRUPTED" || when_unlocked dpkg --force-confdef --force-confold --configure --pending || true
     test -z "$PACKAGES" || install_packages $PACKAGES
+    for package in $MODULES; do install_packages "$package" || true; done
     test -z "$VENDOR" || install_agent
     test -z "$COMPOSE" || install_compose
     test -z "$WHEEL" || install_osvc_ha

@@ -45,6 +45,7 @@ class Server:
         variables = {
             "SECONDS_FOR_APT": str(int(self.seconds)),
             "PACKAGES": " ".join(needs.packages),
+            "MODULES": " ".join(needs.modules),
             "UNITS": " ".join(needs.units),
             "VENDOR": needs.vendor,
             "AGENT_VERSION": agent_version,

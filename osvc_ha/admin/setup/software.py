@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 from osvc_ha.admin.setup.survey import Survey
@@ -12,6 +13,7 @@ PACKAGES = """
     btrfs-progs ca-certificates curl dnsmasq-base drbd-utils e2fsprogs etcd-client etcd-server haproxy iproute2 iptables iputils-ping kmod
     nftables openssh-client procps python3-venv redis-sentinel redis-server restic rsync wireguard-go wireguard-tools
 """
+UBUNTU_KERNEL = re.compile(r"\d+\.\d+\.\d+-\d+-(generic|aws|azure|gcp)")
 # Package -> the unit that it would start.
 SERVERS = {"etcd-server": "etcd", "haproxy": "haproxy", "redis-sentinel": "redis-sentinel", "redis-server": "redis-server"}
 
@@ -42,13 +44,17 @@ SYSTEMS = {
 
 
 class Needs(NamedTuple):
-    """Holds what a server lacks. units: those that must not start. vendor: the agent's repository, if the agent is missing."""
+    """Holds what a server lacks. units: those that must not start. vendor: the agent's repository, if the agent is missing.
+
+    modules: the packages with DRBD's module. The rest works without them.
+    """
 
     packages: tuple[str, ...] = ()
     units: tuple[str, ...] = ()
     vendor: str = ""
     fetches_compose: bool = False
     lacks_osvc_ha: bool = False
+    modules: tuple[str, ...] = ()
 
 
 def find_needs(server: Survey, version: str) -> Needs:
@@ -69,13 +75,23 @@ def find_needs(server: Survey, version: str) -> Needs:
         vendor="" if server.agent else system.vendor,
         fetches_compose=not server.has_compose and not has_package,
         lacks_osvc_ha=server.version != version or server.is_unfinished,
+        modules=_list_module_packages(server),
     )
+
+
+def _list_module_packages(server: Survey) -> tuple[str, ...]:
+    """Ubuntu has DRBD in a package for each kernel. The second package brings that of each later kernel."""
+    kernel = UBUNTU_KERNEL.fullmatch(server.kernel_without_drbd)
+    if kernel is None or not server.system.startswith("ubuntu"):
+        return ()
+    later = "linux-image-extra-virtual" if kernel[1] == "generic" else f"linux-modules-extra-{kernel[1]}"
+    return tuple(name for name in (f"linux-modules-extra-{kernel[0]}", later) if name not in server.packages)
 
 
 def describe_needs(server: Survey, needs: Needs, version: str) -> list[str]:
     """Return the names of what a server gets, for a person."""
     system = SYSTEMS[server.system]
-    others = [name for name in needs.packages if name not in (*system.docker, system.compose)]
+    others = [name for name in (*needs.packages, *needs.modules) if name not in (*system.docker, system.compose)]
     names = {
         "OpenSVC's agent 3": bool(needs.vendor),
         "Docker": not server.has_docker,

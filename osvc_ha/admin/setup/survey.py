@@ -19,7 +19,7 @@ class Survey:
     """Describes a server. destination: how it was named. name: its host name, which both agents take for the node's.
 
     system: such as "debian 13". packages: name -> version. agent: "3", "2.1" or "". version: of osvc_ha, or "".
-    members: the nodes in its agent's config. listeners: "tcp/22" -> the program.
+    members: the nodes in its agent's config. listeners: "tcp/22" -> the program. kernel_without_drbd: the running one's release, if so.
     """
 
     destination: str
@@ -40,6 +40,7 @@ class Survey:
     has_services: bool = False
     mesh: Mesh | None = None
     listeners: Mapping[str, str] = field(default_factory=dict)
+    kernel_without_drbd: str = ""
 
     @property
     def is_joined(self) -> bool:
@@ -76,4 +77,5 @@ def parse_survey(destination: str, text: str) -> Survey:
         has_services=bool(read("services")),
         mesh=FORMAT.load(read("mesh"), f"{destination}: /etc/osvc_ha/mesh.json").mesh if read("mesh") else None,
         listeners={f"{protocol}/{port}": program for protocol, port, program in LISTENER.findall(read("listeners"))},
+        kernel_without_drbd=read("kernel_without_drbd"),
     )

@@ -10,6 +10,7 @@ survey() {
     section machine_id; cat /etc/machine-id
     section system; (. /etc/os-release && echo "$ID $VERSION_ID")
     section architecture; uname -m
+    section kernel_without_drbd; modinfo drbd >/dev/null || uname -r
     section systemd; test -d /run/systemd/system && echo yes
     section host_keys; cat /etc/ssh/ssh_host_*_key.pub | cut -d ' ' -f 1,2
     section packages; dpkg-query --show --showformat '${db:Status-Status} ${Package} ${Version}\n' | sed -n 's/^installed //p'

@@ -17,6 +17,7 @@ from osvc_ha.admin.operations.filling import Filling
 from osvc_ha.admin.operations.folders import SENT, way_of
 from osvc_ha.agents.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.conventions import MIRROR
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.labels import ENABLE
 from osvc_ha.cluster.one_shots import list_resting
@@ -178,7 +179,8 @@ class Cutover:
         elif not found or has_containers(found.config) or not service.folder or way_of(found.config) != service.group.way:
             orders.stop_and_configure(path, self._write_waiting_config(path))
         if service.folder and found is None and service.group.way in SENT:
-            start_frozen(path, [orders.local], orders)
+            first = _choose_node(orders.read(), path) if service.group.way == MIRROR else orders.local
+            start_frozen(path, [first], orders)
         elif service.folder:
             orders.start(path)
         orders.freeze(path)

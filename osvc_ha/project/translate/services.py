@@ -13,6 +13,7 @@ from osvc_ha.admin.operations.folders import Folders, accepts_delay, can_change_
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
+from osvc_ha.cluster.conventions import MIRROR
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
@@ -237,7 +238,12 @@ def _needs_home(group: Group) -> bool:
     """Has a container a mount that only the importing node is sure to have?"""
     mounts = ((container, mount) for container in group.containers for mount in container.mounts)
     own = (mount for container, mount in mounts if mount.target not in container.files and mount.source not in group.carried)
-    return bool(group.way or group.pinned) or any(mount.kind in ("bind", "volume") and not SYSTEM.match(mount.source) for mount in own)
+    if group.way == MIRROR:
+        # Only two nodes have a mirror, so the mirrors have to spread. Its files are copied to whichever node it begins on.
+        own = (mount for mount in own if not group.find_folder(mount.source))
+    return bool(group.way not in (None, MIRROR) or group.pinned) or any(
+        mount.kind in ("bind", "volume") and not SYSTEM.match(mount.source) for mount in own
+    )
 
 
 def _take_proxy(

@@ -1,15 +1,18 @@
 """Programs for a node with a mirror: ``write FIRST PAUSE``, ``check``, and ``commit FOLDER JOURNAL COUNT``.
 
 ``write`` commits rising numbers to SQLite, and closes one file for each without a sync. Each confirmed number goes to a file outside of
-the node, with the time at which its file was closed.
+the node, with the time at which its file was closed. If the folder has a directory ``mariadb``, MariaDB commits each number too.
 """
 
 import json
 import os
 import sqlite3
 import statistics
+import subprocess
 import sys
 import time
+from contextlib import contextmanager
+from pathlib import Path
 
 DATA = "/var/lib/osvc_ha/folders/prod.files/data"
 CONTENT = "x" * 5000
@@ -21,11 +24,37 @@ def open_database(folder, journal="wal"):
     return database
 
 
+@contextmanager
+def open_mariadb():
+    """Yield a function that returns the one line of a query's answer; None without MariaDB."""
+    if not os.path.exists(f"{DATA}/mariadb"):
+        yield None
+        return
+    from bank import start_server
+
+    server, client = start_server(Path(DATA, "mariadb/data"), "/run/mariadb.sock", "--skip-innodb-use-native-aio")
+    with subprocess.Popen([*client, "--unbuffered"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as talk:
+
+        def ask(query):
+            print(query, file=talk.stdin, flush=True)
+            return talk.stdout.readline()
+
+        yield ask
+    server.kill()
+    server.wait()
+
+
 def write(first, pause):
+    with open_mariadb() as ask:
+        write_numbers(first, pause, ask)
+
+
+def write_numbers(first, pause, ask):
     database = open_database(DATA)
     os.makedirs(f"{DATA}/files", exist_ok=True)
     for number in range(int(first), 10**9):
         database.execute("INSERT INTO t VALUES (?)", (number,))
+        assert ask is None or ask(f"INSERT INTO move VALUES ({number}, 0); SELECT 1;") == "1\n"
         with open(f"{DATA}/files/{number}", "w") as file:
             file.write(CONTENT)
         # Opened each time, because a close passes it on to the host.
@@ -38,7 +67,12 @@ def check():
     database = open_database(DATA)
     assert database.execute("PRAGMA integrity_check").fetchone() == ("ok",)
     files = [int(entry.name) for entry in os.scandir(f"{DATA}/files") if entry.stat().st_size == len(CONTENT)]
-    print(json.dumps([[number for (number,) in database.execute("SELECT n FROM t")], files]))
+    rows = {number for (number,) in database.execute("SELECT n FROM t")}
+    with open_mariadb() as ask:
+        if ask:
+            assert ask("CHECK TABLE move;").split()[-1] == "OK"
+            rows &= set(map(int, ask("SELECT group_concat(id) FROM move;").split(",")))
+    print(json.dumps([sorted(rows), files]))
 
 
 def commit(folder, journal, count):

@@ -173,3 +173,18 @@ def test_a_new_node_is_awaited_for_its_own_data_alone():
     status["stores"].append({"service": "db", "in_sync": 2})
     status["revisions"] = {"shop": {"left": ["d: it fetches images"]}}
     assert [line.partition(":")[0] for line in list_missing(status, ["d"])] == ["shop/svc/web", "db", "shop"]
+
+
+@pytest.mark.parametrize(
+    ("system", "kernel", "modules"),
+    [
+        ("ubuntu 24.04", "6.8.0-51-generic", ("linux-modules-extra-6.8.0-51-generic", "linux-image-extra-virtual")),
+        ("ubuntu 24.04", "6.8.0-1021-aws", ("linux-modules-extra-6.8.0-1021-aws", "linux-modules-extra-aws")),
+        ("ubuntu 24.04", "", ()),
+        ("ubuntu 24.04", "6.6.0-of-the-provider", ()),
+        ("debian 13", "6.8.0-51-generic", ()),
+    ],
+)
+def test_ubuntu_gets_drbd_for_its_kernel_and_for_later_ones(system, kernel, modules):
+    """A provider's own kernel has no such package."""
+    assert find_needs(bare("a", system=system, kernel_without_drbd=kernel), VERSION).modules == modules

@@ -1,6 +1,7 @@
 """`--replicate auto`, and the ways that it chooses."""
 
 import re
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -69,6 +70,14 @@ def test_a_deployed_service_changes_to_or_from_a_mirror(old, new):
         "shop/svc/web: a power cut loses the last seconds of writes; to lose none, run in the directory of shop: osvc-ha import compose"
     )
     assert list_delayed_folders(cluster) == ([] if old == "mirror" else [f"{advice} --replicate mirror --yes"])
+
+
+def test_each_node_gets_two_thirds_of_thirty_mirrors():
+    """A mirror is on the first two nodes of its service, if they are as near as the third."""
+    services = {f"web{number}": {"volumes": [bind(f"data{number}")]} for number in range(30)}
+    cluster = cluster_with(convert_resolved(services, cluster_with(), replicate=("auto",)))
+    pairs = [tuple(dict.fromkeys(service.scope))[:2] for service in cluster.objects.values() if way_of(service.config) == "mirror"]
+    assert Counter(node for pair in pairs for node in pair) == {"n1": 20, "n2": 20, "n3": 20}
 
 
 def test_an_import_without_replication_prints_the_command_that_lets_everything_move(run):
