@@ -21,6 +21,10 @@ cd /root/notes; sqlite3 data/notes.db 'CREATE TABLE t (n INTEGER); INSERT INTO t
 echo 'services: {app: {image: notes, restart: always, stop_signal: SIGKILL, network_mode: host, volumes: [./data:/data]}}' >compose.yaml
 docker-compose up --detach
 """
+WEB = """mkdir pages; echo kept >pages/page; chown 7:8 pages/page
+echo 'services: {web: {image: notes, restart: always, stop_signal: SIGKILL, network_mode: host,' >compose.override.yaml
+echo '  volumes: [./pages:/www], command: [httpd, -f, -p8081, -h, /www]}}' >>compose.override.yaml; docker-compose up --detach
+"""
 ASK = "for node in n1 n2 n3; do busybox timeout 6 busybox wget -qO- http://$node:8080/cgi-bin/{page} && break; done"
 CLIENT = "for n in $(seq {first} 9999999); do {ask} >>/ctl/confirmed; sleep 1; done"
 
@@ -35,10 +39,16 @@ def await_commits(lab):
     return lab.until("more commits", lambda: len(read_confirmed(lab)) - before >= 3, bool, SECONDS)
 
 
-def import_project(lab):
+def begin_client(lab, name):
+    loop = CLIENT.format(first=max(read_confirmed(lab), default=0) + 1000, ask=ASK.format(page="add?$n"))
+    lab.sh(name, f"setsid sh -c '{loop}' >/dev/null 2>&1 & echo $! >/run/client.pid")
+
+
+def import_project(lab, more=""):
     """These nodes are too slow for short timers."""
-    lab.sh("n1", f"set -e; {PROJECT}")
-    printed = lab.sh("n1", f"cd /root/notes; {PROGRAM} import compose --movable app --keep-timers --yes 2>&1", 2 * SECONDS)
+    lab.sh("n1", f"set -e; {PROJECT}{more}")
+    movable = "--movable app --movable web" if more else "--movable app"
+    printed = run_command(lab, f"import compose {movable} --keep-timers --yes")
     assert "with its files by mirror" in printed
 
 
@@ -56,9 +66,7 @@ def await_two_copies(lab, asked):
 def cut_power(lab, victim):
     """A client on another node commits meanwhile."""
     client = lab.nodes[next(name for name in reversed(lab.names) if name != victim)]
-    ask = ASK.format(page="add?$n")
-    loop = CLIENT.format(first=max(read_confirmed(lab), default=0) + 1000, ask=ask)
-    client.must(f"setsid sh -c '{loop}' >/dev/null 2>&1 & echo $! >/run/client.pid")
+    begin_client(lab, client.name)
     await_commits(lab)
     lab.nodes[victim].kill()
     await_commits(lab)
@@ -74,9 +82,7 @@ def cut_cable(lab):
     """The container there waits for its writes, and no engine can stop it. Back in the network, the node lets go of everything."""
     victim = await_two_copies(lab, "n1")
     other = next(name for name in lab.names if name != victim)
-    lab.sh(
-        victim, f"setsid sh -c '{CLIENT.format(first=900000, ask=ASK.format(page='add?$n'))}' >/dev/null 2>&1 & echo $! >/run/client.pid"
-    )
+    begin_client(lab, victim)
     await_commits(lab)
     lab.cut(victim)
     lab.until(
@@ -143,4 +149,16 @@ def test_a_project_on_a_mirror_loses_no_commit_with_any_node(agent, bench):
         for way in ("snapshots", "mirror"):
             change_way(lab, way)
         restore_backup(lab)
+
+
+def test_two_mirrors_begin_on_two_nodes_and_come_back_to_compose(agent, bench):
+    """The files of the second are copied to another node than the project's."""
+    bench.clear()
+    with DockerLab(agent) as lab:
+        lab.make()
+        import_project(lab, WEB)
+        (node,) = lab.told("n1").object("notes/svc/web").placed()
+        assert node != "n1" and lab.sh("n1", f"busybox wget -qO- http://{node}:8081/page") == "kept"
+        lab.sh(node, "echo new >>/var/lib/osvc_ha/folders/notes.web/data/pages/page")
         leave_cluster(lab)
+        assert lab.sh("n1", "cd /root/notes/pages; stat -c %u:%g page; cat page") == "7:8\nkept\nnew"

@@ -1,8 +1,8 @@
 """A commit in a mirror, against ext4 on plain DRBD, and its start.
 
-Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's commits: 200
-at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush. A start is that of a planned move. Programs start
-about ten times as slowly on these nodes as on a server.
+Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's
+commits: 200 at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush. A start is that of a
+planned move. Programs start about ten times as slowly on these nodes as on a server.
 """
 
 from __future__ import annotations

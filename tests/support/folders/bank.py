@@ -13,6 +13,8 @@ from itertools import count
 from pathlib import Path
 
 SERVER = ["--no-defaults", "--user=root", "--innodb-log-file-size=8M", "--innodb-buffer-pool-size=16M"]
+# Newer versions reserve terabytes of addresses, which User-Mode Linux lacks.
+SERVER.append("--loose-innodb-buffer-pool-size-max=16M")
 ACCOUNTS = 1000
 SCHEMA = f"""CREATE DATABASE IF NOT EXISTS bank; USE bank; CREATE TABLE IF NOT EXISTS move (id int PRIMARY KEY, at double);
 CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, money int) SELECT seq id, 100 money FROM seq_1_to_{ACCOUNTS};"""

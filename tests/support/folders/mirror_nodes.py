@@ -133,7 +133,7 @@ class MirrorLab(Lab):
         return sorted(confirmed - set(rows)), sorted(confirmed - set(files))
 
     def end_writing(self, name):
-        self.sh(name, "kill -9 -$(cat /run/writer.pid); while pgrep -x mariadbd; do sleep 0.2; done")
+        self.sh(name, "kill -9 -$(cat /run/writer.pid); while pgrep -wr R,S,D -g $(cat /run/writer.pid) >/dev/null; do sleep 0.2; done")
 
     def assert_no_loss(self, name):
         """Of rows. Files are checked where a test knows when the power was cut."""
