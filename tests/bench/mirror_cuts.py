@@ -26,6 +26,7 @@ GROW = f"setsid fallocate -l 60M {DATA}/large-$RANDOM$$ >/dev/null 2>&1 &"
 
 class RoomyLab(MirrorLab):
     memory = 512
+    patience = 100
 
 
 def measure(runs: int, say: Say) -> list[Case]:

@@ -18,6 +18,13 @@ def lab():
         yield nodes
 
 
+def make_it_grow(lab, name):
+    """Two files that do not fit together at first."""
+    free = int(lab.write(name, "df -m --output=avail . | tail -n 1"))
+    lab.write(name, f"fallocate -l {free - 40}M first")
+    lab.expect("room for more", lambda: lab.nodes[name].run(f"fallocate -l 90M {DATA}/second && rm {DATA}/first {DATA}/second").code == 0)
+
+
 def test_a_plain_folder_becomes_a_mirror_that_takes_little_room(lab):
     """Nobody names a size, a port or a partner, and no block is copied for a first sync."""
     lab.sh("n1", f"mkdir -p {DATA}")
@@ -33,8 +40,7 @@ def test_a_plain_folder_becomes_a_mirror_that_takes_little_room(lab):
 def test_it_grows_under_a_writer_and_moves_to_its_partner(lab):
     """The two stay connected through the move, so the folder never has only one copy."""
     lab.begin_writing("n1")
-    lab.write("n1", "fallocate -l 120M first")
-    lab.expect("room for more", lambda: lab.nodes["n1"].run(f"fallocate -l 130M {DATA}/second && rm {DATA}/first {DATA}/second").code == 0)
+    make_it_grow(lab, "n1")
     assert "still active on n1" in lab.attempt("n2", "start").err
     lab.do("n1", "stop")
     lab.do("n2", "start")
@@ -44,7 +50,7 @@ def test_it_grows_under_a_writer_and_moves_to_its_partner(lab):
 
 
 def test_a_power_cut_loses_no_commit_and_the_third_node_gets_a_copy(lab):
-    """Files that were closed without a sync arrive too. The node that returns gives its old copy up."""
+    """Files that were closed without a sync arrive too. It grows also without a partner. The node that returns gives its old copy up."""
     lab.begin_writing("n2")
     lab.await_writes(30)
     lab.nodes["n2"].kill()
@@ -55,6 +61,7 @@ def test_a_power_cut_loses_no_commit_and_the_third_node_gets_a_copy(lab):
     # Linux alone would lose all of them.
     assert [number for number in files if cut - lab.read_confirmed()[number] > 2.0] == []
     lab.says("n1", "only one copy, on n1")
+    make_it_grow(lab, "n1")
     lab.begin_writing("n1")
     lab.await_holders("n1", "n3")
     lab.boot("n2")

@@ -47,7 +47,7 @@ class SshLab(AgentLab):
 
 
 class DockerLab(SshLab):
-    memory = 1024
+    memory = 1536
 
     def start_daemons(self, name):
         node = self.nodes[name]

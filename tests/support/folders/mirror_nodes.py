@@ -9,6 +9,7 @@ from pathlib import Path
 from osvc_ha import PROGRAM
 from osvc_ha.lab.uml import guest
 from osvc_ha.lab.uml.lab import Lab
+from osvc_ha.planner.errors import ApplyError
 from tests.support.folders import mirror_programs
 from tests.support.folders.folder_nodes import DATA, HOME
 
@@ -84,16 +85,15 @@ class MirrorLab(Lab):
 
     def describe(self):
         """For a failure: what DRBD and the senders say."""
-        script = "hostname; cat /proc/drbd /run/osvc_ha/folders/*/*/*.report; tail -n 15 /run/osvc_ha/mirrors/log"
+        script = "hostname; cat /proc/drbd /run/osvc_ha/folders/*/*/*.report; tail -n 15 /run/osvc_ha/mirrors/log /ctl/writer.log"
         script += "; dmesg | grep -E 'drbd|loop' | tail -n 12"
         return "\n".join(self.nodes[name].run(script).out for name in self.alive())
 
     def expect(self, what, condition):
         try:
             return self.until(what, condition, bool, self.patience)
-        except Exception as error:
-            error.add_note(self.describe())
-            raise
+        except ApplyError as error:
+            raise ApplyError(f"{error}\n{self.describe()}") from error
 
     def read_holders(self, name, service="files"):
         """Return the nodes that have every write, as this one has recorded."""

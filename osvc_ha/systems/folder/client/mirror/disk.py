@@ -20,7 +20,7 @@ lazy from osvc_ha.systems.folder.client.snapshots.disk import SnapshotDisk
 from .file_system import FileSystem
 from .programs import explain_lack, load_modules
 from .resource import Line, Resource
-from .room import measure_spare
+from .room import is_stunted, measure_spare
 
 WARN_SHARE = 0.15
 WARN_BYTES = 10240 * MB
@@ -87,6 +87,9 @@ class MirrorDisk(Disk):
             yield f"{self._home} has room for {half.spare // MB} MB more, and its disk has {free // MB} MB free; make room on that disk"
         if is_active and self.file_system.is_read_only:
             yield f"{self.file_system.root} is read-only after an error; restart {self.config.path}"
+        if is_active and self.file_system.is_mounted and is_stunted(self.file_system.measure_usage(), half.spare):
+            why = "see /run/osvc_ha/mirrors/log" if half.device.is_current else "it grows when this node has its copy"
+            yield f"{self.config.data} is nearly full, although its disk has room; {why}"
         if half.port and not half.size:
             yield f"{self.resource.file} was removed; move {self.config.path} to another node"
 

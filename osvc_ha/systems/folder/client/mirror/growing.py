@@ -13,6 +13,7 @@ from .disk import MirrorDisk
 from .room import is_wasteful, plan_growth, plan_withheld
 
 PARTNER_SECONDS = 10.0
+TRIM_SECONDS = 60.0
 
 
 class Growth:
@@ -29,8 +30,9 @@ class Growth:
         self.size = disk.read().half.size
         # A growth may have been cut short before this start.
         self._is_unfinished = True
-        self._withheld = 0
+        self._withheld: int | None = None
         self._trimmed_at = (0, 0)
+        self._next_trim = 0.0
 
     def fit_size(self, over: threading.Event) -> None:
         """Do what is due."""
@@ -54,7 +56,8 @@ class Growth:
         if self._is_unfinished:
             self._grow(over)
         taken = disk.resource.file.stat().st_blocks * 512
-        if is_wasteful(usage, taken) and (taken, usage.used) != self._trimmed_at:
+        if is_wasteful(usage, taken) and (taken, usage.used) != self._trimmed_at and self._host.monotonic() >= self._next_trim:
+            self._next_trim = self._host.monotonic() + TRIM_SECONDS
             file_system.trim()
             self._trimmed_at = (disk.resource.file.stat().st_blocks * 512, usage.used)
 

@@ -250,9 +250,9 @@ class Resource:
             raise ObserveError(f"DRBD has not let go of {self.file} within {DETACH_SECONDS:g} s; see `dmesg`")
 
     def resize(self) -> None:
-        """Take the whole file. Its new part has only zeros on both nodes. A peer that is away extends its file before it connects."""
-        alone = () if self.read_state().is_connected else ("--assume-peer-has-space",)
-        run_program(self._host, "drbdsetup", "resize", self.name_device(), "--assume-clean", *alone)
+        """Take the whole file. A peer that is away extends its file before it connects, and the new parts are then compared."""
+        option = "--assume-clean" if self.read_state().is_connected else "--assume-peer-has-space"
+        run_program(self._host, "drbdsetup", "resize", self.name_device(), option)
 
     def settle_copy(self) -> None:
         """Put a copy that has arrived whole on the disk."""

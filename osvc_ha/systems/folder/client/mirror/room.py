@@ -41,6 +41,11 @@ def plan_growth(usage: Usage, headroom: int, spare: int, is_copying: bool) -> in
     return (wanted - free) // MB * MB
 
 
+def is_stunted(usage: Usage, spare: int) -> bool:
+    """Is it about to refuse writes for which the disk has room?"""
+    return usage.free < LEAST_GROWTH // 2 and spare > 2 * LEAST_GROWTH
+
+
 def plan_withheld(usage: Usage, spare: int) -> int:
     """Return the free bytes that no program may take."""
     return max(0, usage.free - spare)

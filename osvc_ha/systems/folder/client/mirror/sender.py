@@ -26,6 +26,7 @@ from .process import SENDER, STAGE
 
 LOG = logging.getLogger("osvc_ha.folder")
 TICK_SECONDS = 0.25
+LONGEST_PAUSE = 30.0
 
 
 class Mirror:
@@ -83,10 +84,13 @@ class Mirror:
         return ""
 
     def _repeat_while_mounted(self, work: Callable[[], None]) -> None:
+        """The pause grows with each failure, because each try to grow may drop the connection."""
         said = ""
-        while not self._over.wait(URGENT_SECONDS if said else TICK_SECONDS):
+        pause = TICK_SECONDS
+        while not self._over.wait(pause):
             if self._disk.file_system.is_mounted and not self._config.runtime(FINISH).exists():
                 said = self._try(work, said)
+            pause = min(2 * pause, LONGEST_PAUSE) if said else TICK_SECONDS
 
     def _find_partner(self) -> Messenger | None:
         return self._messengers.get(find_partner(self._pairing, self._local) or "")
