@@ -38,6 +38,18 @@ def test_an_idle_mirror_writes_nothing(lab):
     assert any(is_quiet() for _ in range(4))
 
 
+def test_writes_go_on_when_the_partner_is_lost_during_a_growth(lab):
+    """DRBD's resize waits for the writes that the partner has not confirmed, and keeps every other command out."""
+    lab.begin_writing("n1")
+    lab.cut("n1:n2:17000")
+    lab.sh("n1", "setsid drbdsetup resize /dev/drbd1000 >/dev/null 2>&1 &")
+    lab.await_holders("n1")
+    lab.await_writes()
+    lab.heal()
+    lab.await_holders("n1", "n2")
+    lab.end_writing("n1")
+
+
 def test_a_full_partner_is_replaced(lab):
     """The writer notices nothing."""
     lab.begin_writing("n1")

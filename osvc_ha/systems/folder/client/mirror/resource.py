@@ -29,6 +29,7 @@ BYTES_OF_A_NOTE = 8 * 4096
 DETACH_SECONDS = 10.0
 STATE = r"^ *{minor}: cs:(\w+) ro:(\w+)/(\w+) ds:(\w+)/(\w+) . (.)"
 # A lost peer is noticed within 4 s. A false alarm costs only the changes of the seconds until both are connected again.
+# The sender ends a wait sooner than fence-peer does. But DRBD takes no command while a resize waits for those writes.
 TEXT = """# Written by osvc_ha; edits are overwritten.
 global {{ usage-count no; }}
 resource {name} {{
@@ -42,7 +43,7 @@ resource {name} {{
         csums-alg sha1; cram-hmac-alg sha256; shared-secret "{line.password}";
     }}
     handlers {{
-        fence-peer "test -e {permit} && exit 7; exit 1";
+        fence-peer "until test -e {permit}; do grep -q '^ *{minor}: .* C s' /proc/drbd || exit 1; sleep 0.5; done; exit 7";
         local-io-error "touch {failed} && sync {home}";
         before-resync-target "touch {unsettled} && sync {home}";
     }}

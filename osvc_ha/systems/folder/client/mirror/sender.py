@@ -118,7 +118,8 @@ class Mirror:
         self._go_on_alone(device)
         if device.is_connected and "Diskless" not in (device.disk, device.peer_disk):
             self._last_contact = time.monotonic()
-        if time.monotonic() >= self._next_try:
+        is_waiting_for_record = device.is_suspended and device.is_current
+        if time.monotonic() >= self._next_try and not is_waiting_for_record:
             self._mend_pair(device)
 
     def _write_pairing(self, pairing: Pairing) -> None:
