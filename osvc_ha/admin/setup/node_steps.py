@@ -11,7 +11,7 @@ from pathlib import Path
 
 from osvc_ha.admin.doctor.checks.cluster import QUICK
 from osvc_ha.admin.install.places import find_places
-from osvc_ha.admin.operations.folders import SENT, way_of
+from osvc_ha.admin.operations.folders import DELAY_LABEL, DELAYED, SENT, accepts_delay, way_of
 from osvc_ha.admin.setup import mesh_steps, trust
 from osvc_ha.agents import membership
 from osvc_ha.agents.config_files import ETC
@@ -91,6 +91,8 @@ def label_node(host: Host, member: Member, former_endpoint: str, public_address:
     labels = cluster.node(cluster.local).labels
     publics = labels.get(PUBLIC_LABEL, "").replace(",", " ").split() or [public_address]
     wanted = {LABEL: member.address, PUBLIC_LABEL: ",".join(public_address if one == former_endpoint else one for one in publics)}
+    # So that the choice outlasts the node on which a person has made it.
+    wanted[DELAY_LABEL] = DELAYED if accepts_delay(cluster) else ""
     for name, value in wanted.items():
         if value and labels.get(name, "").replace(" ", ",") != value:
             set_node_label(name, value, membership.AGENT, host)
