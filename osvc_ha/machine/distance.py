@@ -20,7 +20,7 @@ UNKNOWN = 0.25
 SAMPLES = 3
 # The port below those of the mirrors.
 CLOSED_PORT = 16999
-PROBES = 2
+PROBES = 4
 PROBE_SECONDS = 0.5
 # struct tcp_info, up to tcpi_rtt in microseconds.
 TCP_INFO = struct.Struct("68xI")
@@ -41,9 +41,9 @@ def of_connection(connection: socket.socket) -> float:
 
 
 def probe_round_trip(address: str) -> float:
-    """Return the seconds until a node's kernel refuses a connection. That is at once, however busy its programs are."""
-    times = []
-    for _ in range(PROBES):
+    """Return the seconds until a node's kernel refuses a connection. The quickest try counts, because a busy machine is late."""
+    times: list[float] = []
+    while len(times) < PROBES and sum(times) < 2 * PROBE_SECONDS:
         began = time.monotonic()
         with contextlib.suppress(OSError):
             socket.create_connection((address, CLOSED_PORT), PROBE_SECONDS).close()

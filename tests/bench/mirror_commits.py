@@ -37,7 +37,8 @@ def measure(runs: int, say: Say) -> list[Case]:
     """The two take turns."""
     with MirrorLab() as lab:
         lab.boot()
-        lab.do("n1", "start")
+        with lab.far_away("n3"):
+            lab.do("n1", "start")
         lab.await_holders("n1", "n2")
         cases = [replace(START, runs=_time_starts(lab, runs))]
         for name in ("n1", "n2"):

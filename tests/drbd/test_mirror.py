@@ -29,7 +29,8 @@ def test_a_plain_folder_becomes_a_mirror_that_takes_little_room(lab):
     """Nobody names a size, a port or a partner, and no block is copied for a first sync."""
     lab.sh("n1", f"mkdir -p {DATA}")
     before = lab.write("n1", f"{FILES}; cd old; {LISTING}")
-    lab.do("n1", "start")
+    with lab.far_away("n3"):
+        lab.do("n1", "start")
     lab.await_holders("n1", "n2")
     assert lab.write("n1", f"cd old; {LISTING}") == before
     assert "copies: n1 n2" in lab.do("n1", "status")

@@ -39,7 +39,8 @@ def test_copies_become_a_mirror_with_what_was_written_after_the_copy_ahead(lab):
     """The copies go on meanwhile, and the service may start on another node."""
     lab.do("n1", "start", "method=copies")
     lab.write("n1", FILES)
-    copy_ahead(lab, "n1", "mirror")
+    with lab.far_away("n3"):
+        copy_ahead(lab, "n1", "mirror")
     lab.write("n1", CHANGES)
     before = list_files(lab, "n1")
     lab.do("n1", "stop", "method=copies")
@@ -68,4 +69,4 @@ def test_snapshots_become_a_mirror_without_a_copy_ahead(lab):
     lab.do("n2", "stop", "method=snapshots")
     lab.do("n3", "start")
     assert list_files(lab, "n3") == before and "drbd" in lab.sh("n3", f"findmnt -no SOURCE -T {DATA}/")
-    lab.await_holders("n1", "n3")
+    lab.expect("two copies", lambda: len(lab.read_holders("n3")) == 2)

@@ -16,7 +16,8 @@ OVERWRITE = "dd if=/dev/urandom of=reserved bs=1M count=8 conv=notrunc,fsync see
 def lab():
     with MirrorLab("partner_timeout=10", "headroom=200") as nodes:
         nodes.boot()
-        nodes.do("n1", "start")
+        with nodes.far_away("n3"):
+            nodes.do("n1", "start")
         nodes.await_holders("n1", "n2")
         yield nodes
 
@@ -121,7 +122,8 @@ def test_writes_that_a_person_gives_up_are_set_aside(lab):
 def test_several_folders_start_and_fail_over_at_once(lab):
     """They share one sender, and each gets its own devices and port."""
     names = [f"more{number}" for number in range(4)]
-    of_each(lambda service: lab.do("n1", "start", service=service), names)
+    with lab.far_away("n3"):
+        of_each(lambda service: lab.do("n1", "start", service=service), names)
     for service in names:
         lab.sh("n1", f"echo {service} >{FOLDERS}/prod.{service}/data/name; sync")
         lab.await_holders("n1", "n2", service=service)

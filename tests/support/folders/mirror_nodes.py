@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from osvc_ha import PROGRAM
@@ -106,6 +107,13 @@ class MirrorLab(Lab):
     def set_round_trip(self, seconds):
         for name in self.alive():
             self.sh(name, f"modprobe sch_netem; tc qdisc replace dev vec0 root netem delay {500 * seconds:g}ms")
+
+    @contextmanager
+    def far_away(self, name):
+        """So that no node chooses this one as its partner. On a busy machine, any node may seem the nearest."""
+        self.sh(name, "modprobe sch_netem; tc qdisc replace dev vec0 root netem delay 200ms")
+        yield
+        self.sh(name, "tc qdisc del dev vec0 root")
 
     def await_holders(self, *holders, service="files"):
         """Wait until all living nodes have recorded these."""
