@@ -5,15 +5,13 @@ import shlex
 import shutil
 import subprocess
 import time
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
 from osvc_ha.cluster.mesh import PORT
 from tests.soak.client import Client
 from tests.support.clusters.bare_lab import APT, NODES, name_logins
-from tests.support.nodes.namespaces import NETWORK, OUTSIDER, address_of
-from tests.support.nodes.package_hosts import start_thread
+from tests.support.nodes.namespaces import NETWORK, address_of
 from tests.support.sites import tally_site
 
 pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(2400)]
@@ -23,13 +21,6 @@ SSH = 22
 HOLD_APT = (
     "import fcntl, time; fcntl.lockf(lock := open('/var/lib/dpkg/lock-frontend', 'w'), fcntl.LOCK_EX); print(flush=True); time.sleep(999)"
 )
-
-
-class Inbox(BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.server.messages.append(self.rfile.read(int(self.headers["Content-Length"])))
-        self.send_response(200)
-        self.end_headers()
 
 
 def scan_ports(lab, node, ports):
@@ -79,11 +70,9 @@ def test_init_outlasts_each_obstacle_and_each_kill(servers):
         lab.shell(node, "ip rule del pref 10")
     for step in ("starting the cluster", "n2: joining", "n3: joining", "checking the settings", "proof"):
         lab.kill_at(f"{INIT} --yes", step, seconds=1.5)
-    inbox = lab.go_outside(HTTPServer, (OUTSIDER, 8025), Inbox)
-    inbox.messages = []
-    start_thread(inbox.serve_forever)
-    printed = lab.run_on_laptop(f"echo json://{OUTSIDER}:8025/ >~/urls; {INIT} --yes --messages-to ~/urls")
-    assert "the cluster is ready" in printed and b"This is a test" in inbox.messages[0]
+    messages, option = lab.serve_inbox()
+    printed = lab.run_on_laptop(f"{INIT} --yes {option}")
+    assert "the cluster is ready" in printed and b"This is a test" in messages[0]
     assert lab.status("n2")[1]["services"] == {}
     assert "nothing is missing" in lab.run_on_laptop(INIT)
     assert "the cluster is ready" in lab.shell("n2", "osvc-ha init --yes")

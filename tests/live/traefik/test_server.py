@@ -9,7 +9,6 @@ import os
 import shutil
 import socket
 import ssl
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -18,7 +17,7 @@ import pytest
 from osvc_ha.agents.health import report_health
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
-from osvc_ha.lab.processes import listening, wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.traefik_api import ask_api
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
@@ -27,6 +26,7 @@ from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.traefik import SYSTEM as ROUTES
 from osvc_ha.systems.traefikd import SYSTEM
 from tests.support.dns.dns_servers import KEY, ZONE, make_server, why_not
+from tests.support.dns.pebble import make_ca_certificate, start_pebble
 from tests.support.inputs.dated_certificates import issue, write_pem
 
 pytestmark = pytest.mark.skipif(bool(why_no_traefik()), reason=why_no_traefik())
@@ -203,18 +203,6 @@ def test_a_bare_token_is_refused_and_not_shown(server: Server) -> None:
     assert "hunter2" not in str(refusal.value)
 
 
-def start_pebble(lab, home: Path, resolver: str, address: str) -> str:
-    """Start Let's Encrypt's ACME server for tests, and return its root certificate."""
-    ports = {"listenAddress": f"{address}:{lab.ports[0]}", "managementListenAddress": f"{address}:{lab.ports[1]}"}
-    (home / "pebble.json").write_text(json.dumps({"pebble": {**ports, "certificate": f"{home}/ca.pem", "privateKey": f"{home}/ca.key"}}))
-    env = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
-    pebble = lab.run.start(f"pebble-{address}", ["pebble", "-config", f"{home}/pebble.json", "-dnsserver", resolver], env=env)
-    pebble.await_ready(lambda: all(listening(address, port) for port in lab.ports[:2]), PATIENCE)
-    asked = http.client.HTTPSConnection(address, lab.ports[1], context=ssl.create_default_context(cafile=home / "ca.pem"))
-    asked.request("GET", "/roots/0")
-    return asked.getresponse().read().decode()
-
-
 @pytest.mark.skipif(not shutil.which("pebble") or bool(why_not("knot")), reason="needs pebble and knot")
 @pytest.mark.timeout(300)
 def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server: Server) -> None:
@@ -222,8 +210,7 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
     home, domain, ca, knot = server.home, f"ha.{ZONE}", lab.addresses["n2"], make_server("knot", lab.run)
     knot.start()
     real = lab.addresses["n3"]
-    made = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext subjectAltName=IP:{ca},IP:{real} -keyout ca.key -out ca.pem"
-    subprocess.run(made.split(), cwd=home, check=True, capture_output=True)
+    make_ca_certificate(home, ca, real)
     algorithm, secret = knot.keys[KEY]
     told = {"NAMESERVER": knot.server, "TSIG_KEY": KEY, "TSIG_ALGORITHM": algorithm, "TSIG_SECRET": secret, "SEQUENCE_INTERVAL": "1"}
     lines = [*(f'export RFC2136_{name}="{value}"' for name, value in told.items()), f"LEGO_CA_CERTIFICATES={home}/ca.pem  # Pebble"]
@@ -240,7 +227,7 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
     assert server.do(Verb.FOLLOW).steps == ()
     assert server.health().lines[0].startswith(f"ACME has not issued a certificate for *.{domain} yet")
 
-    root = start_pebble(lab, home, knot.server, ca)
+    _, root = start_pebble(lab.run, home, ca, lab.ports[:2], knot.server)
     os.utime(server.directory / "dynamic/osvc_ha_tls.yml", (0, 0))
     server.do(Verb.FOLLOW)
     wait_until("both names", lambda: all(server.is_trusted(root, f"{name}.{domain}") for name in ("hop", "shop.n1")), PATIENCE, every=0.3)
@@ -254,7 +241,7 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
         server.do(Verb.START)
         wait_until("that CA's certificate", lambda: server.is_trusted(trusted, f"hop.{domain}"), 3 * PATIENCE, every=0.3)
 
-    restart_with(real, start_pebble(lab, home, knot.server, real))
+    restart_with(real, start_pebble(lab.run, home, real, lab.ports[:2], knot.server)[1])
     restart_with(ca, root)
     assert server.health().certificates == first, "nothing is ordered twice"
     server.do(Verb.UNPROVISION)

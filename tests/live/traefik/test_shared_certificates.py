@@ -6,16 +6,14 @@ import os
 import shutil
 import socket
 import ssl
-import subprocess
 from dataclasses import replace
-from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
 import pytest
 
 from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, find_traefik, why_no_traefik
-from osvc_ha.lab.processes import listening, reserve, wait_until
+from osvc_ha.lab.processes import reserve, wait_until
 from osvc_ha.machine.peers import Unreached
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
@@ -24,6 +22,7 @@ from osvc_ha.systems.traefikd.client.sharing import Sharing
 from osvc_ha.systems.traefikd.client.wanted import list_wanted
 from osvc_ha.systems.traefikd.node import Keeper
 from tests.support.dns.dns_servers import ZONE, make_server, why_not
+from tests.support.dns.pebble import make_ca_certificate, start_pebble
 
 WHY_NOT = why_no_traefik() or why_not("knot") or ("" if shutil.which("pebble") else "no pebble")
 pytestmark = [pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT), pytest.mark.timeout(300)]
@@ -55,8 +54,7 @@ class Site:
         records = "".join(f"at-{node} A {address}\n" for node, address in lab.addresses.items())
         self.knot = make_server("knot", lab.run, extra=records)
         self.knot.start()
-        made = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext subjectAltName=IP:127.0.0.1 -keyout ca.key -out ca.pem"
-        subprocess.run(made.split(), cwd=home, check=True, capture_output=True)
+        make_ca_certificate(home, "127.0.0.1")
         self.configs = {node: SYSTEM.parse(self._list_keywords(node)) for node in NODES}
         self.keepers = {node: Keeper(config, self.host) for node, config in self.configs.items()}
 
@@ -75,15 +73,9 @@ class Site:
         return {name: str(value) for name, value in given.items()}
 
     def start_ca(self):
-        ends = dict(zip(("listenAddress", "managementListenAddress"), (f"127.0.0.1:{port}" for port in self.ca_ports)))
-        files = {"certificate": f"{self.home}/ca.pem", "privateKey": f"{self.home}/ca.key"}
-        (self.home / "pebble.json").write_text(json.dumps({"pebble": {**ends, **files, "httpPort": self.lab.ports[2]}}))
-        env = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"}
-        argv = ["pebble", "-config", f"{self.home}/pebble.json", "-dnsserver", self.knot.server]
-        self.pebble = self.lab.run.start(f"pebble-{self.home.name}", argv, env=env)
-        self.pebble.await_ready(lambda: all(listening("127.0.0.1", port) for port in self.ca_ports), PATIENCE)
-        opener = build_opener(ProxyHandler({}), HTTPSHandler(context=ssl.create_default_context(cafile=self.home / "ca.pem")))
-        self.root = opener.open(f"https://127.0.0.1:{self.ca_ports[1]}/roots/0").read().decode()
+        self.pebble, self.root = start_pebble(
+            self.lab.run, self.home, "127.0.0.1", self.ca_ports, self.knot.server, httpPort=self.lab.ports[2]
+        )
 
     def count_orders(self):
         return self.pebble.log.read_text().count("Added order")

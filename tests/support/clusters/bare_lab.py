@@ -9,22 +9,32 @@ import tempfile
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 from osvc_ha.host import Completed, Host
+from tests.support.clients.writers import OutsideRun
 from tests.support.clusters.agent_lab import WITHOUT_DRBD, Agent, Blueprint
 from tests.support.clusters.boot_lab import PATIENCE, UNIT_3, BootLab
 from tests.support.dns.outside_knot import outside_knot
+from tests.support.dns.pebble import make_ca_certificate, start_pebble
 from tests.support.nodes import boot_image
 from tests.support.nodes.booting import BootingMachines
 from tests.support.nodes.namespaces import OUTSIDER, PATH, Contents, address_of
-from tests.support.nodes.package_hosts import AUTHORITIES, HOSTS, PackageHosts
+from tests.support.nodes.package_hosts import AUTHORITIES, HOSTS, PackageHosts, start_thread
 
 NODES = ("n1", "n2", "n3")
 SPARES = ("n4", "n5")
 INIT_SECONDS = 1800
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq --no-install-recommends"
 SSH = '#!/bin/sh\nexec /usr/bin/ssh -F none -i ~/.ssh/id_ed25519 -o UserKnownHostsFile="$HOME/.ssh/known_hosts" "$@"\n'
+
+
+class Inbox(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.server.messages.append(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_response(200)
+        self.end_headers()
 
 
 class BareMachines(BootingMachines):
@@ -118,6 +128,23 @@ class BareLab(BootLab):
         self.dns, key = self._outsiders.enter_context(outside_knot(self.machines, 53, zone, records))
         (self.home / "tsig").write_text(key)
         return f"--domain {zone} --dns-server {OUTSIDER} --dns-key ~/tsig"
+
+    def serve_inbox(self) -> tuple[list[bytes], str]:
+        """Return the list that gets the cluster's messages, and the option with which `init` sends them there."""
+        inbox = self._outsiders.enter_context(self.go_outside(HTTPServer, (OUTSIDER, 8025), Inbox))
+        inbox.messages = []
+        start_thread(inbox.serve_forever)
+        self._outsiders.callback(inbox.shutdown)
+        (self.home / "urls").write_text(f"json://{OUTSIDER}:8025/\n")
+        return inbox.messages, "--messages-to ~/urls"
+
+    def serve_certificates(self) -> str:
+        """Start a CA that asks ``dns``, and return the URL for ACME. The laptop gets ca.pem for that URL, and root.pem for the sites."""
+        make_ca_certificate(self.home, OUTSIDER)
+        run = self._outsiders.enter_context(OutsideRun(self.machines))
+        _, root = self.go_outside(lambda: start_pebble(run, self.home, OUTSIDER, (14000, 15000), self.dns.server, httpPort=80, tlsPort=443))
+        (self.home / "root.pem").write_text(root)
+        return f"https://{OUTSIDER}:14000/dir"
 
     def await_name(self, name: str, *nodes: str) -> None:
         """Wait until a name leads to these nodes, and to no others."""
