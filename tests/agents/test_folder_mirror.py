@@ -14,37 +14,28 @@ HOME = "/var/lib/osvc_ha/folders/prod.shop"
 SECONDS = 400
 
 
-def await_two_copies(lab, asked, *not_on):
-    """Return the node that runs the service."""
-
-    def find_protected():
-        running = [node for node, one in lab.instances(asked, PATH).items() if one.up and one.state == "idle" and node not in not_on]
-        return [node for node in running if "ds:UpToDate/UpToDate" in lab.nodes[node].read("/proc/drbd")]
-
-    lab.until("two copies", find_protected, bool, SECONDS)
-    return find_protected()[0]
-
-
 def follow_faults(lab):
     service = Service(lab, PATH, "folder-mirror")
     service.mount = f"{HOME}/data/uploads"
     lab.sh("n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file")
     lab.sh("n1", lines("folders")[0].replace("osvc-ha", PROGRAM), 900)
-    first = await_two_copies(lab, "n3")
+    first = lab.await_two_copies("n3", PATH, SECONDS)
     service.write(first)
     lab.nodes[first].kill()
-    second = await_two_copies(lab, "n3", first)
+    second = lab.await_two_copies("n3", PATH, SECONDS)
     assert service.acknowledged(first) <= service.held(second)
     lab.boot(first)
     lab.await_whole()
     lab.until(f"{first} is ready", lambda: getattr(lab.instances("n3", PATH).get(first), "state", ""), "idle".__eq__, SECONDS)
     lab.sh(second, "om node drain")
-    third = await_two_copies(lab, "n3" if second != "n3" else first, second)
+    lab.until(f"{second} lets go", lambda: lab.nodes[second].read("/proc/drbd"), lambda state: "ro:Primary" not in state, SECONDS)
+    third = lab.await_two_copies(first, PATH, SECONDS)
+    assert third != second
     assert lab.sh(third, f"cat {service.mount}/file") == "kept"
 
 
 def test_one_command_mirrors_a_folder_through_a_power_cut_and_a_drain(agent, bench):
-    """The drain leads to the node that has lost its power, and has no copy any more."""
+    """No synced write is lost, and the folder has two copies again after each."""
     bench.clear()
     with SshLab(agent) as lab:
         lab.make()

@@ -52,17 +52,6 @@ def import_project(lab, more=""):
     assert "with its files by mirror" in printed
 
 
-def await_two_copies(lab, asked):
-    """Return the node that runs the service."""
-
-    def find_protected():
-        running = [node for node, instance in lab.instances(asked, SERVICE).items() if (instance.avail, instance.state) == ("up", "idle")]
-        return [node for node in running if lab.nodes[node].alive and "ds:UpToDate/UpToDate" in lab.nodes[node].read("/proc/drbd")]
-
-    lab.until("two copies", find_protected, bool, SECONDS)
-    return find_protected()[0]
-
-
 def cut_power(lab, victim):
     """A client on another node commits meanwhile."""
     client = lab.nodes[next(name for name in reversed(lab.names) if name != victim)]
@@ -73,14 +62,14 @@ def cut_power(lab, victim):
     client.must("kill $(cat /run/client.pid)")
     confirmed = read_confirmed(lab)
     assert {0, *confirmed} <= set(map(int, client.must(ASK.format(page="list"), 120).split()))
-    await_two_copies(lab, client.name)
+    lab.await_two_copies(client.name, SERVICE, SECONDS)
     lab.boot(victim)
     lab.await_whole(SECONDS)
 
 
 def cut_cable(lab):
     """The container there waits for its writes, and no engine can stop it. Back in the network, the node lets go of everything."""
-    victim = await_two_copies(lab, "n1")
+    victim = lab.await_two_copies("n1", SERVICE, SECONDS)
     other = next(name for name in lab.names if name != victim)
     begin_client(lab, victim)
     await_commits(lab)

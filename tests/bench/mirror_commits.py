@@ -1,8 +1,8 @@
 """A commit in a mirror, against ext4 on plain DRBD, and its start.
 
 Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's
-commits: 200 at 0 ms, and else 9. With a rollback journal each commit closes a file, which makes the mirror flush. A start is that of a
-planned move. Programs start about ten times as slowly on these nodes as on a server.
+commits: 200 at 0 ms, and else 9. With a rollback journal, the baseline has `synchronous = EXTRA`, without which it loses its last
+commit. A start is that of a planned move.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ def measure(runs: int, say: Say) -> list[Case]:
         for (milliseconds, journal), case in CASES.items():
             lab.set_round_trip(milliseconds / 1000)
             count = 9 if milliseconds else 200
-            folders = (DATA, "/srv/data") * runs
-            times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {folder} {journal} {count}")) for folder in folders]
+            turns = (f"{DATA} {journal} {count} full", f"/srv/data {journal} {count} extra") * runs
+            times = [1000 * float(lab.sh("n1", f"{PROGRAMS} commit {words}")) for words in turns]
             say(f"{milliseconds} ms, {journal}: {' '.join(f'{one:.0f}' for one in times)}")
             cases.append(replace(case, runs=tuple(times[::2]), baseline=tuple(times[1::2])))
     return cases

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from tests.support.folders.folder_nodes import DATA, HOME, LISTING
-from tests.support.folders.mirror_nodes import MirrorLab
+from tests.support.folders.mirror_nodes import PROGRAMS, MirrorLab
 
 pytestmark = pytest.mark.timeout(900)
 FILES = "mkdir old; echo kept >old/file; ln old/file old/twin; ln -s /etc old/link; chown 7:8 old/file; chmod 2750 old"
@@ -99,3 +99,14 @@ def test_an_old_copy_never_wins(lab):
     lab.do("n2", "start")
     lab.assert_no_loss("n2")
     lab.expect("two copies", lambda: len(lab.read_holders("n2")) == 2)
+
+
+def test_the_last_commit_with_a_rollback_journal_outlasts_a_power_cut(lab):
+    """SQLite does not sync that commit's end, and the sender stands still. No other directory makes its new files wait."""
+    lab.write("n2", f"mkdir both; {PROGRAMS} commit both wal 1; {PROGRAMS} commit both delete 1; mkdir both/delete/uploads")
+    lab.expect("the flag", lambda: lab.write("n2", "lsattr -R both | awk '$1 ~ /D/ && $2 {print $2}'") == "both/delete")
+    partner = lab.read_partner("n2")
+    lab.write("n2", f"kill -STOP $(pgrep -f 'mirror[.]sender'); {PROGRAMS} commit both delete 1")
+    lab.nodes["n2"].kill()
+    lab.do(partner, "start")
+    assert lab.write(partner, "sqlite3 both/delete/numbers.db 'SELECT count(*) FROM t'") == "2"

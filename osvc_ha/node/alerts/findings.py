@@ -19,6 +19,7 @@ LOST = "node"
 SERVICE = "service"
 MOVED = "moved"
 COPY = "copy"
+FOLDER = "folder"
 BACKUP = "backup"
 CERTIFICATE = "certificate"
 DISK = "disk"
@@ -39,6 +40,8 @@ MOVE_KEPT_SECONDS = 600.0
 ANNOUNCING = ("maintenance", "upgrade", "shutting", "shutdown", "draining")
 MOST_NAMED = 10
 LAGGING = re.compile(r"the copy on (\S+) is not current")
+ONE_COPY = "the folder has only one copy"
+FOLDER_TROUBLE = re.compile(r"no disk with the folder's data answers|is read-only after an error|is nearly full, although")
 BACKUP_TROUBLE = re.compile(r"the (?:backup|verification) (?:failed|has run for)|no backup has run")
 EXPIRING = re.compile(r"the certificate (.+?) of .+ (expire[sd] on [^;]+);")
 
@@ -220,7 +223,7 @@ def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients
 
 
 def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[tuple[str, Finding]]:
-    """Yield the warnings about copies, backups and certificates.
+    """Yield the warnings about folders, backups and certificates.
 
     Most others follow from a lost node or a failed service, and would repeat that message.
     """
@@ -231,6 +234,10 @@ def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[tuple[str, Fi
                 told = f"{path} on {node}: {text}"
                 if (found := LAGGING.match(text)) and found[1] in alive:
                     yield f"{COPY} {path} {found[1]}", Finding(f"{told}; see `osvc-ha status {path}`", COPY_SECONDS, found[1])
+                elif text.startswith(ONE_COPY):
+                    yield f"{COPY} {path}", Finding(f"{told}; see `osvc-ha status {path}`", COPY_SECONDS, node)
+                elif FOLDER_TROUBLE.search(text):
+                    yield f"{FOLDER} {path}", Finding(told, WARNING_SECONDS, node)
                 elif BACKUP_TROUBLE.match(text):
                     yield f"{BACKUP} {path}", Finding(told, WARNING_SECONDS, node)
                 elif found := EXPIRING.search(text):

@@ -62,9 +62,12 @@ class Pauses:
         pids += [pid for one in self._freezers.get(path, ()) for pid in freezer.list_pids(one)]
         # A paused process cannot handle a signal.
         gentle = () if is_paused else ((signal.SIGTERM, TERM_SECONDS),)
-        # A killed process may wait for a mirror's majority. It never runs again, and the folder's stop ends that wait.
-        with suppress(*((ApplyError,) if duty.has_mirror else ())):
+        try:
             end(path, lambda: list(filter(self._host.alive, pids)), self._host, *gentle)
+        except ApplyError:
+            # A killed process may wait for a mirror's majority. It never runs again, and the folder's stop ends that wait.
+            if not duty.has_mirror:
+                raise
         self._freezers.pop(path, None)
 
     def _mark(self, duty: Duty) -> None:

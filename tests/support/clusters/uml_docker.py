@@ -45,6 +45,16 @@ class SshLab(AgentLab):
     def sh(self, name, script, seconds=300):
         return self.nodes[name].must(script, seconds)
 
+    def await_two_copies(self, asked, path, seconds):
+        """Return the node that runs a service with a mirror."""
+
+        def find_protected():
+            running = [node for node, one in self.instances(asked, path).items() if (one.avail, one.state) == ("up", "idle")]
+            return [node for node in running if self.nodes[node].alive and "ds:UpToDate/UpToDate" in self.nodes[node].read("/proc/drbd")]
+
+        self.until("two copies", find_protected, bool, seconds)
+        return find_protected()[0]
+
 
 class DockerLab(SshLab):
     memory = 1536

@@ -1,7 +1,7 @@
-"""Programs for a node with a mirror: ``write FIRST PAUSE``, ``check``, and ``commit FOLDER JOURNAL COUNT``.
+"""Programs for a node with a mirror: ``write FIRST PAUSE``, ``check``, and ``commit FOLDER JOURNAL COUNT [SYNCHRONOUS]``.
 
-``write`` commits rising numbers to SQLite, and closes one file for each without a sync. Each confirmed number goes to a file outside of
-the node, with the time at which its file was closed. If the folder has a directory ``mariadb``, MariaDB commits each number too.
+``write`` commits rising numbers to SQLite in both of its modes, and closes one file for each without a sync. Each confirmed number goes to
+a file outside of the node, with the time at which its file was closed. With a directory ``mariadb``, MariaDB commits each number too.
 """
 
 import json
@@ -15,12 +15,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 DATA = "/var/lib/osvc_ha/folders/prod.files/data"
+JOURNALS = ("wal", "delete")
 CONTENT = "x" * 5000
 
 
-def open_database(folder, journal="wal"):
-    database = sqlite3.connect(f"{folder}/{journal}.db", isolation_level=None)
-    database.executescript(f"PRAGMA journal_mode = {journal}; PRAGMA synchronous = full; CREATE TABLE IF NOT EXISTS t (n INTEGER)")
+def open_database(folder, journal, synchronous="full"):
+    os.makedirs(f"{folder}/{journal}", exist_ok=True)
+    database = sqlite3.connect(f"{folder}/{journal}/numbers.db", isolation_level=None)
+    database.executescript(f"PRAGMA journal_mode = {journal}; PRAGMA synchronous = {synchronous}; CREATE TABLE IF NOT EXISTS t (n INTEGER)")
     return database
 
 
@@ -50,11 +52,13 @@ def write(first, pause):
 
 
 def write_numbers(first, pause, ask):
-    database = open_database(DATA)
+    databases = [open_database(DATA, journal) for journal in JOURNALS]
     os.makedirs(f"{DATA}/files", exist_ok=True)
     for number in range(int(first), 10**9):
-        database.execute("INSERT INTO t VALUES (?)", (number,))
         assert ask is None or ask(f"INSERT INTO move VALUES ({number}, 0); SELECT 1;") == "1\n"
+        # The rollback journal comes last, so that no other commit syncs its end.
+        for database in databases:
+            database.execute("INSERT INTO t VALUES (?)", (number,))
         with open(f"{DATA}/files/{number}", "w") as file:
             file.write(CONTENT)
         # Opened each time, because a close passes it on to the host.
@@ -63,11 +67,15 @@ def write_numbers(first, pause, ask):
         time.sleep(float(pause))
 
 
-def check():
-    database = open_database(DATA)
+def read_rows(journal):
+    database = open_database(DATA, journal)
     assert database.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+    return {number for (number,) in database.execute("SELECT n FROM t")}
+
+
+def check():
     files = [int(entry.name) for entry in os.scandir(f"{DATA}/files") if entry.stat().st_size == len(CONTENT)]
-    rows = {number for (number,) in database.execute("SELECT n FROM t")}
+    rows = set.intersection(*map(read_rows, JOURNALS))
     with open_mariadb() as ask:
         if ask:
             assert ask("CHECK TABLE move;").split()[-1] == "OK"
@@ -75,9 +83,9 @@ def check():
     print(json.dumps([sorted(rows), files]))
 
 
-def commit(folder, journal, count):
+def commit(folder, journal, count, synchronous="full"):
     """Print the median seconds of a commit."""
-    database = open_database(folder, journal)
+    database = open_database(folder, journal, synchronous)
     times = []
     for number in range(int(count)):
         began = time.monotonic()

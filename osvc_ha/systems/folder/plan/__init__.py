@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 
 from osvc_ha.cluster.addresses import addresses_of
@@ -56,9 +55,12 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 def find_addresses(config: Config, cluster: Cluster, nodes: Sequence[str]) -> dict[str, str]:
     """Return the nodes' addresses. The other methods need them only to take over from a mirror, which then says so."""
-    with suppress(*(() if config.is_mirror else (ConfigError,))):
+    try:
         return addresses_of(cluster, nodes)
-    return {}
+    except ConfigError:
+        if config.is_mirror:
+            raise
+        return {}
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

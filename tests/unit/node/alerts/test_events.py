@@ -24,7 +24,7 @@ from osvc_ha.planner.expiry import Certificate, warn_of_expiry
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.folder.config import parse
 from osvc_ha.systems.folder.plan import notes
-from osvc_ha.systems.folder.state import Actual, Desired, Record, Standby
+from osvc_ha.systems.folder.state import Actual, Desired, Device, Half, Pairing, Record, Standby
 
 NODES = ("n1", "n2", "n3")
 SHOP, CHAT, MAIL, PING = "prod/svc/shop", "json://chat.invalid/first", "json://mail.invalid/second", "http://ping.invalid/third"
@@ -347,6 +347,30 @@ def test_a_copy_that_lags_is_told_unless_its_node_is_lost():
     assert titles(world.run(200)) == ["prod: n3 is back"]
     [message] = world.run(900)
     assert message["body"].startswith(f"{SHOP} on n1: the copy on n3 is not current")
+
+
+def warn_of_mirror(disk):
+    """Return the status of a mirror on n1 that has no partner."""
+    half = Half(device=Device("WFConnection", "Primary", "Unknown", disk, "DUnknown"))
+    actual = Actual(Record(active=True, pairing=Pairing(holders=("n1",)), half=half), {}, "", False, {})
+    return notes(actual, Desired(Verb.START, parse({"path": SHOP, "method": "mirror"}), "n1", ("n2", "n3")))
+
+
+def test_a_mirror_that_stays_with_one_copy_is_told_once():
+    """A new partner within minutes is worth no message."""
+    world = World()
+    world.lines["n1"] = warn_of_mirror("UpToDate")
+    assert world.run(200) == []
+    [message] = world.run(HOUR)
+    assert message["body"].startswith(f"{SHOP} on n1: the folder has only one copy, on n1")
+
+
+def test_a_mirror_without_a_disk_is_told_at_once():
+    """Its container still takes connections."""
+    world = World()
+    world.lines["n1"] = warn_of_mirror("Diskless")
+    [message] = world.run(60)
+    assert "no disk with the folder's data answers; bring back n1" in message["body"]
 
 
 def test_a_disk_that_fills_is_told_once(monkeypatch):

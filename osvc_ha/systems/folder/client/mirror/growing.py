@@ -72,9 +72,10 @@ class Growth:
                 resource.extend_files(self.size)
                 if self._read_partner().size < self.size or not resource.read_state().is_in_sync:
                     resource.disconnect()
-            if resource.read_state().is_suspended:
+            device = resource.read_state()
+            if device.is_suspended:
                 return
             # Without the lock: this waits for the writes, and they may wait for a new record.
-            resource.resize()
+            resource.resize(device.is_connected)
         self._disk.file_system.grow()
         self._is_unfinished = False

@@ -250,9 +250,9 @@ class Resource:
         if not self._host.wait(lambda: self.read_state().disk in ("", "Diskless"), DETACH_SECONDS):
             raise ObserveError(f"DRBD has not let go of {self.file} within {DETACH_SECONDS:g} s; see `dmesg`")
 
-    def resize(self) -> None:
+    def resize(self, is_connected: bool) -> None:
         """Take the whole file. A peer that is away extends its file before it connects, and the new parts are then compared."""
-        option = "--assume-clean" if self.read_state().is_connected else "--assume-peer-has-space"
+        option = "--assume-clean" if is_connected else "--assume-peer-has-space"
         run_program(self._host, "drbdsetup", "resize", self.name_device(), option)
 
     def settle_copy(self) -> None:
