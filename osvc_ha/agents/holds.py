@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -138,13 +139,17 @@ def _undo_stop_flag(path: str, agent: str, host: Host) -> None:
         act_on_instance(path, "unstop_instance", agent, host)
 
 
-def stop_instance(path: str, agent: str, host: Host, seconds: float) -> None:
-    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a flag that looks like a person's."""
+def stop_instance(path: str, agent: str, host: Host, seconds: float, when_down: Callable[[], None] = lambda: None) -> None:
+    """Stop this node's instance. It is held meanwhile, because a bare stop would leave a flag that looks like a person's.
+
+    when_down: is called before the flags are removed, which takes as long as the stop on a busy node.
+    """
     with host.lock(LOCKS / short_name(path), seconds):
         is_wanted = not is_stopped(path)
         if is_wanted:
             make_hold(path, host.now())
         act_on_instance(path, "stop_instance", agent, host, seconds)
+        when_down()
         # The guard removes a hold that is left.
         with suppress(ApplyError):
             if is_wanted:

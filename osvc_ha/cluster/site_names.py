@@ -75,6 +75,11 @@ def _is_being_imported(path: str, cluster: Cluster) -> bool:
     return bool(paths) and not any(DIGEST in cluster.objects[one].env for one in paths & cluster.objects.keys())
 
 
+def is_import_under_way(namespace: str, cluster: Cluster) -> bool:
+    """Do a project's names not lead to the cluster yet, because of that?"""
+    return any(_is_being_imported(path, cluster) for path in list_tables(cluster) if path.startswith(f"{namespace}/"))
+
+
 def map_domains(cluster: Cluster) -> dict[str, str]:
     """Map each domain that the cluster writes to its DNS service."""
     return {domain.strip(".").lower(): path for path, one in cluster.objects.items() for domain in values_of(one, "dns", "domain")}

@@ -91,16 +91,18 @@ class Stops:
     def _await_stop(self, path: str, agent: str, seconds: float) -> None:
         # In a thread of its own, because a process that waits for a device outlives every time limit.
         stopped = threading.Event()
-        Thread(target=self._repeat_stop, args=(path, agent, seconds, stopped), name=f"om stop {path}", daemon=True).start()
-        if not stopped.wait(seconds):
+        stopping = Thread(target=self._repeat_stop, args=(path, agent, seconds, stopped), name=f"om stop {path}", daemon=True)
+        stopping.start()
+        if stopped.wait(seconds):
+            stopping.join()
+        else:
             self._reboot(f"{path} has not stopped within {seconds:g} s")
 
     def _repeat_stop(self, path: str, agent: str, seconds: float, stopped: threading.Event) -> None:
         give_up = self._host.monotonic() + seconds
         while not stopped.is_set() and self._host.monotonic() < give_up:
             try:
-                holds.stop_instance(path, agent, self._host, seconds)
-                stopped.set()
+                holds.stop_instance(path, agent, self._host, seconds, stopped.set)
             except HaError as error:
                 LOG.warning("%s; the stop is repeated", error)
                 self._host.sleep(AGAIN_SECONDS)

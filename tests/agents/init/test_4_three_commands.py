@@ -21,7 +21,7 @@ NAME = f"tally.{ZONE}"
 
 
 def write_project(lab):
-    """It is the tally behind a Traefik that orders its certificate."""
+    """It is the tally behind a Traefik that orders its certificate. Through wireguard-go, the probes of a Redis would fill two cores."""
     project = lab.home / "tally"
     project.mkdir()
     subprocess.run(["tar", "-xC", project], input=tally_site.pack_project(), check=True)
@@ -29,6 +29,8 @@ def write_project(lab):
     document["services"]["traefik"] = {**PROXY, "networks": ["default"]}
     document["services"]["front"]["labels"] = route("tally", NAME)
     document["volumes"]["acme"] = {}
+    del document["services"]["redis"], document["volumes"]["redis"], document["services"]["app"]["environment"]["REDIS_HOST"]
+    document["services"]["app"]["depends_on"].remove("redis")
     (project / "compose.yaml").write_text(yaml.safe_dump(document))
     (project / ".env").write_text("PASSWORD=of-this-project\n")
     shutil.copy(lab.home / "ca.pem", project)

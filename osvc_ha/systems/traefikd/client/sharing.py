@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.site_names import is_import_under_way
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -31,6 +32,7 @@ ORDER_LOCK = "acme-order.lock"
 ORDER_SECONDS = 300.0
 ROUTE_SECONDS = 10.0
 ASK_SECONDS = 2.0
+IMPORT_SECONDS = 10.0
 # A connection and a request to the other node, and the same from there back to this one.
 ASK_TRIPS = 4
 
@@ -45,7 +47,7 @@ class Holder(Protocol):
         """Pass requests for these paths to a URL; without paths, no longer."""
 
     def obtain_certificate(self, name: str, names: list[str]) -> float:
-        """Have a certificate for these names that is not due. Return 0, or after a refusal the seconds until the next order."""
+        """Have a certificate for these names that is not due. Return 0, or the seconds until the next order."""
 
 
 class Sharing:
@@ -109,6 +111,9 @@ class Sharing:
             raise ApplyError(f"the running Traefik has other settings for its resolver {name}; restart {self._config.path} there")
         if not self._cluster.has_majority():
             raise UnsafePlan("it hears no majority of the nodes, and another one may order; start the missing nodes")
+        # The CA would not reach us, and each refusal puts the next order off for longer.
+        if is_import_under_way(self._config.path.partition("/")[0], self._cluster):
+            return IMPORT_SECONDS
         resolver = self.resolvers[name]
         with self._host.lock(self._config.file(ORDER_LOCK), ORDER_SECONDS):
             self.exchange_with_all(resolver)

@@ -78,7 +78,8 @@ def ask_redis(command):
 
 def write_number(number):
     ask_postgres(f"INSERT INTO numbers VALUES ({number})")
-    ask_redis(f'APPEND numbers "{number} "')
+    if "REDIS_HOST" in os.environ:
+        ask_redis(f'APPEND numbers "{number} "')
     with FILE.open("a") as file:
         print(number, file=file, flush=True)
         os.fsync(file.fileno())
@@ -89,7 +90,7 @@ def read_numbers(store):
     if store == "postgres":
         return ask_postgres("SELECT number FROM numbers")
     if store == "redis":
-        return ask_redis("GET numbers").partition(b"\n")[2]
+        return ask_redis("GET numbers").partition(b"\n")[2] if "REDIS_HOST" in os.environ else b""
     return FILE.read_bytes()
 
 
@@ -111,7 +112,7 @@ def crash_on_defect():
 def answer_request(path):
     verb, _, word = path[1:].partition("/")
     verbs = {"write": write_number, "read": read_numbers, "crash": begin_defect, "alive": lambda _: b"alive"}
-    return verbs[verb](word)
+    return verbs[verb or "alive"](word)
 
 
 threading.Thread(target=crash_on_defect, daemon=True).start()
