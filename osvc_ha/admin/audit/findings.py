@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from osvc_ha.admin.doctor.checks.cluster import SLOW_TAKEOVER
+from osvc_ha.admin.operations.folders import TO_MIRROR
 from osvc_ha.cluster import projects
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.agent_words import spelled
@@ -237,7 +238,7 @@ def _find_service_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
     databases += (other for other in list_needs(forecast.cluster.objects[path]) if other in known.profiles and known.profiles[other].stores)
     if databases and (profile.copies or profile.snapshots):
         cause = f"its files follow seconds behind {databases[0]}, so after a power cut a row there may name a file that is missing"
-        yield cause, forecast.spell_edit(path, TOGETHER)
+        yield cause, _advise_on_delay(forecast, path, TOGETHER)
     if "application" in profile.systems:
         forwarded = {port.outer for member in forecast.members[path] for port in member.ports if port.protocol == TCP}
         for listener in forecast.discovery.listeners:
@@ -322,8 +323,17 @@ def _find_trait_risks(forecast: Forecast, path: str) -> Iterator[Risk]:
         for entry in getattr(profile, trait):
             if trait in KEYWORDS:
                 yield cause.format(entry), forecast.spell_set_or_edit(path, KEYWORDS[trait].format(entry), change.format(entry))
+            elif change == TO_DRBD:
+                yield cause.format(entry), _advise_on_delay(forecast, path, change)
             else:
                 yield cause.format(entry), forecast.spell_edit(path, change.format(entry))
+
+
+def _advise_on_delay(forecast: Forecast, path: str, change: str) -> str:
+    """A project's folders change their way by an option, and not in its Compose file."""
+    if forecast.is_imported(path):
+        return f"{TO_MIRROR}  # in the directory of {path.partition('/')[0]}, if that is too much"
+    return forecast.spell_edit(path, change)
 
 
 def _find_variable_risks(forecast: Forecast, path: str) -> Iterator[Risk]:

@@ -20,6 +20,7 @@ TEMPLATES = ("folder-copies", "folder-snapshots", "folder-mirror", "folder-drbd"
 # A node with this label lets AUTO choose a way that loses the last seconds, for nodes that are far or have no DRBD.
 DELAY_LABEL = "osvc_ha_folders"
 DELAYED = "delayed"
+TO_MIRROR = "osvc-ha import compose --replicate mirror --yes"
 DRIVERS = "app#0drivers"
 
 
@@ -45,7 +46,7 @@ def list_delayed_folders(cluster: Cluster) -> list[str]:
     for path, service in cluster.objects.items():
         if PROJECT in service.env and way_of(service.config) in (COPIES, SNAPSHOTS):
             delayed.setdefault(path.partition("/")[0], []).append(path)
-    remedy = "to lose none, run in the directory of {}: osvc-ha import compose --replicate mirror --yes"
+    remedy = "to lose none, run in the directory of {}: " + TO_MIRROR
     lines = [f"{', '.join(paths)}: a power cut loses the last seconds of writes; {remedy.format(name)}" for name, paths in delayed.items()]
     return [] if accepts_delay(cluster) else lines
 

@@ -23,6 +23,7 @@ from osvc_ha.systems.traefikd.client.wanted import list_wanted
 from osvc_ha.systems.traefikd.node import Keeper
 from tests.support.dns.dns_servers import ZONE, make_server, why_not
 from tests.support.dns.pebble import make_ca_certificate, start_pebble
+from tests.support.sites.compose_project import cluster_with, convert_resolved
 
 WHY_NOT = why_no_traefik() or why_not("knot") or ("" if shutil.which("pebble") else "no pebble")
 pytestmark = [pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT), pytest.mark.timeout(300)]
@@ -51,6 +52,7 @@ class Site:
     def __init__(self, lab, home, ca_ports):
         self.lab, self.home, self.ca_ports = lab, home, ca_ports
         self.host, self.down, self.starts = Later(), (), 0
+        self.others = {}
         records = "".join(f"at-{node} A {address}\n" for node, address in lab.addresses.items())
         self.knot = make_server("knot", lab.run, extra=records)
         self.knot.start()
@@ -83,7 +85,8 @@ class Site:
     def cluster(self, local):
         cluster = self.lab.cluster(local)
         nodes = {name: replace(node, alive=name not in self.down) for name, node in cluster.nodes.items()}
-        return replace(cluster, nodes=nodes, objects={PATH: Object(PATH, NODES, {node: Instance(node, "up") for node in NODES}, "flex")})
+        traefik = Object(PATH, NODES, {node: Instance(node, "up") for node in NODES}, "flex")
+        return replace(cluster, nodes=nodes, objects={PATH: traefik, **self.others})
 
     def do(self, node, verb):
         return reconcile(SYSTEM, self.configs[node], self.cluster(node), verb, self.host)
@@ -166,6 +169,23 @@ def test_a_certificate_is_ordered_once_through_whichever_node_the_ca_asks(site):
         site.await_certificate(f"at-{node}.{ZONE}")
         assert site.do(node, Verb.FOLLOW).steps == () and not list((site.home / node / "dynamic").glob("*challenges*"))
     assert site.count_orders() == 3
+
+
+def test_nothing_is_ordered_before_the_import_has_led_the_names_here(site, monkeypatch):
+    """A refusal would put the next order off."""
+    name = f"at-n2.{ZONE}"
+    monkeypatch.chdir(site.home)
+    project = convert_resolved({"web": {}})
+    site.others = {path: one for path, one in cluster_with(project).objects.items() if path == project.network.path}
+    site.start_ca()
+    start_all(site)
+    site.add_route(name, *NODES)
+    site.attend(*NODES)
+    assert site.count_orders() == 0
+    site.others = cluster_with(project).objects
+    site.host.ahead += 60
+    site.attend(*NODES)
+    site.await_certificate(name)
 
 
 @pytest.mark.parametrize("lost", ["n1", "n3"])

@@ -141,6 +141,13 @@ def test_a_published_port_is_forwarded_and_no_other_project_gets_it():
         refuse_deploy(result._replace(network=result.network._replace(path="other/svc/network")), cluster_with(result))
 
 
+def test_the_audit_names_the_option_that_ends_the_delay_of_a_folder():
+    """No change of the Compose file does that."""
+    result = convert_resolved({"web": {"volumes": [bind("data")]}}, replicate=("snapshots",))
+    [finding] = (finding for finding in audit(deploy(result)).findings if "last seconds" in finding.cause)
+    assert "osvc-ha import compose --replicate mirror --yes  # in the directory of shop" in str(finding)
+
+
 def test_a_program_of_the_old_host_is_named_until_every_node_has_it():
     """`--movable` says that."""
     services = {"web": {"extra_hosts": ["host.docker.internal=host-gateway"]}}
