@@ -15,7 +15,6 @@ LIBC.fanotify_mark.argtypes = (ctypes.c_int, ctypes.c_uint, ctypes.c_uint64, cty
 # From linux/fanotify.h.
 FAN_CLOEXEC = 0x1
 FAN_NONBLOCK = 0x2
-FAN_REPORT_FID = 0x200
 FAN_REPORT_DFID_NAME = 0xC00
 FAN_MARK_ADD = 0x1
 FAN_MARK_FILESYSTEM = 0x100
@@ -27,7 +26,7 @@ FAN_DELETE = 0x200
 FAN_ONDIR = 0x40000000
 CHANGES = FAN_ATTRIB | FAN_CLOSE_WRITE | FAN_MOVED_TO | FAN_CREATE | FAN_DELETE | FAN_ONDIR
 AT_FDCWD = -100
-# An event's length and mask. That of a new entry goes on with its directory's handle, which begins with its size, and with its name.
+# An event's length and mask. It goes on with a directory's handle, which begins with its size, and with a name.
 EVENT = struct.Struct("I4xQ")
 HANDLE_OFFSET = 36
 HANDLE = struct.Struct("I4x")
@@ -35,12 +34,12 @@ HANDLE = struct.Struct("I4x")
 READ_BYTES = 2**21
 
 
-class NewEntry(NamedTuple):
-    """Names a file or a directory that was made. directory: the kernel's handle of the one that has it."""
+class Change(NamedTuple):
+    """Says what has happened to a file or a directory. directory: the kernel's handle of the one that has it."""
 
-    directory: bytes
-    name: bytes
-    is_directory: bool
+    mask: int
+    directory: bytes = b""
+    name: bytes = b""
 
 
 def _check(result: int) -> int:
@@ -52,7 +51,7 @@ def _check(result: int) -> int:
 @contextmanager
 def watch_changes(root: Path) -> Iterator[int]:
     """Yield a descriptor that is readable after a change. OSError if the kernel does not report changes."""
-    events = _check(LIBC.fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_FID | FAN_REPORT_DFID_NAME, os.O_RDONLY))
+    events = _check(LIBC.fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_DFID_NAME, os.O_RDONLY))
     try:
         _check(LIBC.fanotify_mark(events, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, CHANGES, AT_FDCWD, bytes(root)))
         yield events
@@ -60,8 +59,8 @@ def watch_changes(root: Path) -> Iterator[int]:
         os.close(events)
 
 
-def read_new_entries(events: int) -> Iterator[NewEntry]:
-    """Take all changes that wait, and yield those that have made an entry."""
+def read_changes(events: int) -> Iterator[Change]:
+    """Yield all changes that wait. One without a name says that the kernel has dropped some."""
     try:
         data = os.read(events, READ_BYTES)
     except BlockingIOError:
@@ -69,10 +68,12 @@ def read_new_entries(events: int) -> Iterator[NewEntry]:
     start = 0
     while start < len(data):
         length, mask = EVENT.unpack_from(data, start)
-        if mask & FAN_CREATE:
-            handle = start + HANDLE_OFFSET
-            name = handle + HANDLE.size + HANDLE.unpack_from(data, handle)[0]
-            yield NewEntry(data[handle:name], data[name : data.index(0, name)], bool(mask & FAN_ONDIR))
+        record = data[start + HANDLE_OFFSET : start + length]
+        if record:
+            end = HANDLE.size + HANDLE.unpack_from(record)[0]
+            yield Change(mask, record[:end], record[end:].partition(b"\0")[0])
+        else:
+            yield Change(mask)
         start += length
 
 

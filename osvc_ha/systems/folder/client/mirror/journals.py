@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from .changes import NewEntry, open_directory, open_handle
+from .changes import FAN_CLOSE_WRITE, FAN_CREATE, FAN_MOVED_TO, FAN_ONDIR, Change, open_directory, open_handle
 
 # From linux/fs.h.
 FS_IOC_GETFLAGS = 0x80086601
@@ -27,29 +27,35 @@ class Journals:
 
     def __init__(self, root: Path) -> None:
         self._root = root
-        self._expected_log: NewEntry | None = None
+        self._expected_log: tuple[bytes, bytes] | None = None
 
-    def fit_directories(self, entries: Iterable[NewEntry]) -> None:
-        """Follow these new entries."""
-        for entry in entries:
-            # The directory may be gone already.
-            with suppress(OSError):
-                self._fit_directory(entry)
+    def fit_directories(self, changes: Iterable[Change]) -> None:
+        """Follow these changes."""
+        for change in changes:
+            if change.mask & FAN_CREATE:
+                # The directory may be gone already.
+                with suppress(OSError):
+                    self._fit_directory(change)
 
-    def _fit_directory(self, entry: NewEntry) -> None:
-        if entry.is_directory:
+    def _fit_directory(self, entry: Change) -> None:
+        if entry.mask & FAN_ONDIR:
             # It has inherited the flag.
             with open_handle(entry.directory, self._root) as parent, open_directory(entry.name, parent) as directory:
                 _set_flag(directory, False)
         elif entry.name.endswith(JOURNAL):
-            self._expected_log = entry._replace(name=entry.name.removesuffix(JOURNAL) + LOG)
+            self._expected_log = (entry.directory, entry.name.removesuffix(JOURNAL) + LOG)
             with open_handle(entry.directory, self._root) as directory:
                 _set_flag(directory, True)
-        elif entry == self._expected_log:
+        elif (entry.directory, entry.name) == self._expected_log:
             # That journal was only for the change to WAL.
             self._expected_log = None
             with open_handle(entry.directory, self._root) as directory:
                 _set_flag(directory, False)
+
+
+def needs_flush(change: Change) -> bool:
+    """A flush in the middle of a commit would only delay it. A journal's close counts, because another file may have such a name."""
+    return not change.name.endswith(JOURNAL) or bool(change.mask & (FAN_CLOSE_WRITE | FAN_MOVED_TO | FAN_ONDIR))
 
 
 def _set_flag(directory: int, is_wanted: bool) -> None:
