@@ -2,7 +2,7 @@
 
 Two User-Mode-Linux nodes have both on loop devices of one disk, and netem delays their packets. Each run is the median of SQLite's
 commits: 200 at 0 ms, and else 9. With a rollback journal, the baseline has `synchronous = EXTRA`, without which it loses its last
-commit. A start is that of a planned move.
+commit. A start is that of a planned move. These figures had a steal time of over 30 %, which blurs those of the start and of 0 ms.
 """
 
 from __future__ import annotations

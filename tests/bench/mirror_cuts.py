@@ -1,8 +1,9 @@
 """Power cuts under MariaDB and SQLite, in a mirror.
 
-Three User-Mode-Linux nodes have real DRBD, and every other run has a round trip of 20 ms. Every 50 ms a program commits to both, also
-without WAL, and closes an unsynced file. The active node or its partner loses its power. In a third of the runs the folder has just begun
-to grow, and in another third the last cut's copy is not awaited. The service then starts on any other node.
+Three User-Mode-Linux nodes have real DRBD, and every other run has a round trip of 20 ms. A program commits a row to both and closes a
+file without a sync, every 50 ms. The active node or its partner loses its power. In a third of the runs the folder has just begun to
+grow, and in another third the last cut's copy is not awaited. The service then starts on any other node.
+These figures have SQLite only with WAL; `make test` cuts the power after a commit without it.
 """
 
 from __future__ import annotations
