@@ -18,6 +18,7 @@ ROOT = Path("/")
 MOST_DIRECTORIES = 20_000
 MOST_ENTRIES = 5000
 SQLITE_HEADER = b"SQLite format 3\0"
+ROLLBACK_VERSIONS = b"\1\1"
 WAL_VERSIONS = b"\2\2"
 SQLITE_NAME = re.compile(r"\.(db3?|sqlite3?)\Z")
 
@@ -47,6 +48,12 @@ def find_database(path: str) -> Database | None:
             return found
         embedded = embedded or found
     return embedded
+
+
+def has_rollback_journal(root: Path, name: str) -> bool:
+    """Is this entry a database of SQLite without WAL?"""
+    header = read_start(root, name, 20)
+    return header.startswith(SQLITE_HEADER) and header[18:] == ROLLBACK_VERSIONS
 
 
 def _find_sqlite(path: str) -> Database | None:

@@ -18,6 +18,7 @@ lazy import ctypes
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import age_of, has_ended, identity, started
 from osvc_ha.machine.threads import Thread
+lazy from osvc_ha.machine.libc import LIBC, check_result
 
 # Waits for one process and signals it, although the kernel uses pids again.
 #
@@ -83,10 +84,7 @@ def open_pidfd(pid: int) -> int | None:
 
 
 def _call_kernel(*arguments: int) -> int:
-    answer: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, arguments))
-    if answer < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return answer
+    return check_result(LIBC.syscall(*map(ctypes.c_long, arguments)))
 
 
 POLL = 0.2

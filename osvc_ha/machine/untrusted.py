@@ -10,7 +10,7 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 
 MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)
@@ -50,6 +50,11 @@ def open_entry(root: Path, name: str, kind: int = stat.S_IFREG, make: bool = Fal
         yield opened
     finally:
         os.close(opened)
+
+
+def open_directory(path: Path) -> AbstractContextManager[int]:
+    """Open a directory in a trusted one."""
+    return open_entry(path.parent, path.name, stat.S_IFDIR)
 
 
 @contextmanager

@@ -25,14 +25,19 @@ def make_it_grow(lab, name):
     lab.expect("room for more", lambda: lab.nodes[name].run(f"fallocate -l 90M {DATA}/second && rm {DATA}/first {DATA}/second").code == 0)
 
 
+def list_synced_directories(lab, name, top):
+    return sorted(lab.write(name, f"lsattr -R {top} | awk '$1 ~ /D/ && $2 {{print $2}}'").split())
+
+
 def test_a_plain_folder_becomes_a_mirror_that_takes_little_room(lab):
     """Nobody names a size, a port or a partner, and no block is copied for a first sync."""
     lab.sh("n1", f"mkdir -p {DATA}")
-    before = lab.write("n1", f"{FILES}; cd old; {LISTING}")
+    before = lab.write("n1", f"{FILES}; {PROGRAMS} commit old delete 1; {PROGRAMS} commit old wal 1; cd old; {LISTING}")
     with lab.far_away("n3"):
         lab.do("n1", "start")
     lab.await_holders("n1", "n2")
     assert lab.write("n1", f"cd old; {LISTING}") == before
+    assert list_synced_directories(lab, "n1", "old") == ["old/delete"]
     assert "copies: n1 n2" in lab.do("n1", "status")
     assert "Began resync" not in lab.sh("n2", "dmesg")
     assert [int(lab.sh(name, f"du -sm {HOME}").split()[0]) < 50 for name in lab.names] == [True] * 3
@@ -104,7 +109,9 @@ def test_an_old_copy_never_wins(lab):
 def test_the_last_commit_with_a_rollback_journal_outlasts_a_power_cut(lab):
     """SQLite does not sync that commit's end, and the sender stands still. No other directory makes its new files wait."""
     lab.write("n2", f"mkdir both; {PROGRAMS} commit both wal 1; {PROGRAMS} commit both delete 1; mkdir both/delete/uploads")
-    lab.expect("the flag", lambda: lab.write("n2", "lsattr -R both | awk '$1 ~ /D/ && $2 {print $2}'") == "both/delete")
+    neighbour = "sqlite3 both/delete/other.db 'PRAGMA journal_mode = wal; CREATE TABLE t (n)'"
+    lab.write("n2", f"{neighbour}; mkdir both/restored; cp both/delete/numbers.db both/restored")
+    lab.expect("the flags", lambda: list_synced_directories(lab, "n2", "both") == ["both/delete", "both/restored"])
     partner = lab.read_partner("n2")
     lab.write("n2", f"kill -STOP $(pgrep -f 'mirror[.]sender'); {PROGRAMS} commit both delete 1")
     lab.nodes["n2"].kill()

@@ -10,13 +10,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.machine.confinement import SOURCE, confine_folder
+from osvc_ha.machine.database_files import SQLITE_HEADER
 from osvc_ha.machine.untrusted import copy_attributes, read_start, read_type, stat_entry
 from osvc_ha.planner.errors import ApplyError
 
 from .names import LONGEST_PART, count_bytes
 from .outgoing import Outgoing
 
-MAGIC = b"SQLite format 3\0"
 # SQLite builds the last one anew from the others.
 SUFFIXES = ("", "-wal", "-journal", "-shm")
 # A write within one tick of the kernel's clock leaves a file's times as they are.
@@ -34,7 +34,7 @@ def find_database(root: Path, name: str) -> str:
 
 
 def _is_database(root: Path, name: str) -> bool:
-    return read_start(root, name, len(MAGIC)) == MAGIC
+    return read_start(root, name, len(SQLITE_HEADER)) == SQLITE_HEADER
 
 
 def list_files(root: Path, database: str) -> set[str]:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import ctypes
 import os
+import select
 import struct
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-LIBC = ctypes.CDLL(None, use_errno=True)
+from osvc_ha.machine.libc import LIBC, check_result
+from osvc_ha.machine.untrusted import open_directory
+
 LIBC.fanotify_mark.argtypes = (ctypes.c_int, ctypes.c_uint, ctypes.c_uint64, ctypes.c_int, ctypes.c_char_p)
 # From linux/fanotify.h.
 FAN_CLOEXEC = 0x1
@@ -32,6 +35,7 @@ HANDLE_OFFSET = 36
 HANDLE = struct.Struct("I4x")
 # That is more than the kernel queues of usual names.
 READ_BYTES = 2**21
+IDLE_MILLISECONDS = 1000
 
 
 class Change(NamedTuple):
@@ -39,59 +43,58 @@ class Change(NamedTuple):
 
     mask: int
     directory: bytes = b""
-    name: bytes = b""
+    name: str = ""
 
 
-def _check(result: int) -> int:
-    if result < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return result
+class Watch:
+    """Reads the changes that the kernel has queued."""
+
+    def __init__(self, events: int) -> None:
+        self._events = events
+        self._poll = select.poll()
+        self._poll.register(events, select.POLLIN)
+
+    def await_changes(self) -> list[Change]:
+        """Return all changes, or none after a second. One without a name says that the kernel has dropped some."""
+        if not self._poll.poll(IDLE_MILLISECONDS):
+            return []
+        return list(_parse_changes(os.read(self._events, READ_BYTES)))
+
+    def drop_changes(self) -> None:
+        """Forget the changes so far."""
+        with suppress(BlockingIOError):
+            os.read(self._events, READ_BYTES)
 
 
 @contextmanager
-def watch_changes(root: Path) -> Iterator[int]:
-    """Yield a descriptor that is readable after a change. OSError if the kernel does not report changes."""
-    events = _check(LIBC.fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_DFID_NAME, os.O_RDONLY))
+def watch_changes(root: Path, mask: int) -> Iterator[Watch]:
+    """Queue these kinds of changes from now on. OSError if the kernel does not report changes."""
+    events = check_result(LIBC.fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_REPORT_DFID_NAME, os.O_RDONLY))
     try:
-        _check(LIBC.fanotify_mark(events, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, CHANGES, AT_FDCWD, bytes(root)))
-        yield events
+        check_result(LIBC.fanotify_mark(events, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, mask, AT_FDCWD, bytes(root)))
+        yield Watch(events)
     finally:
         os.close(events)
 
 
-def read_changes(events: int) -> Iterator[Change]:
-    """Yield all changes that wait. One without a name says that the kernel has dropped some."""
-    try:
-        data = os.read(events, READ_BYTES)
-    except BlockingIOError:
-        return
+def _parse_changes(data: bytes) -> Iterator[Change]:
     start = 0
     while start < len(data):
         length, mask = EVENT.unpack_from(data, start)
         record = data[start + HANDLE_OFFSET : start + length]
         if record:
             end = HANDLE.size + HANDLE.unpack_from(record)[0]
-            yield Change(mask, record[:end], record[end:].partition(b"\0")[0])
+            yield Change(mask, record[:end], os.fsdecode(record[end:].partition(b"\0")[0]))
         else:
             yield Change(mask)
         start += length
 
 
 @contextmanager
-def open_directory(path: Path | bytes, within: int | None = None) -> Iterator[int]:
-    """Yield its descriptor. No link is followed. Close it soon, because it keeps a stop from unmounting."""
-    directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=within)
-    try:
-        yield directory
-    finally:
-        os.close(directory)
-
-
-@contextmanager
 def open_handle(handle: bytes, root: Path) -> Iterator[int]:
-    """Yield the descriptor of a directory below ``root``, wherever it has moved. OSError if it is gone."""
+    """Yield the descriptor of a directory below ``root``, wherever it has moved. OSError if it is gone. It keeps a stop from unmounting."""
     with open_directory(root) as top:
-        directory = _check(LIBC.open_by_handle_at(top, handle, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC))
+        directory = check_result(LIBC.open_by_handle_at(top, handle, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC))
     try:
         yield directory
     finally:

@@ -7,6 +7,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -20,6 +21,7 @@ from osvc_ha.systems.folder.state import MADE, Device, Half, Pairing
 from .disk import MirrorDisk
 from .flushing import flush_changes
 from .growing import Growth
+from .journals import follow_databases
 from .messenger import URGENT_SECONDS, Messenger, Order
 from .partners import find_nearest, make_pair
 from .process import SENDER, STAGE
@@ -58,7 +60,8 @@ class Mirror:
         with self._host.lock(self._config.runtime(SENDING), LOCK_SECONDS):
             for messenger in self._messengers.values():
                 threading.Thread(target=messenger.run, args=(self._over, self._woken), daemon=True).start()
-            for work in (lambda: flush_changes(self._disk.file_system.root, self._over), lambda: self._growth.fit_size(self._over)):
+            root = self._disk.file_system.root
+            for work in (partial(flush_changes, root), partial(follow_databases, root), self._growth.fit_size):
                 threading.Thread(target=self._repeat_while_mounted, args=(work,), daemon=True).start()
             said = ""
             while not self._over.is_set():
@@ -83,13 +86,13 @@ class Mirror:
             return str(error)
         return ""
 
-    def _repeat_while_mounted(self, work: Callable[[], None]) -> None:
+    def _repeat_while_mounted(self, work: Callable[[threading.Event], None]) -> None:
         """The pause grows with each failure, because each try to grow may drop the connection."""
         said = ""
         pause = TICK_SECONDS
         while not self._over.wait(pause):
             if self._disk.file_system.is_mounted and not self._config.runtime(FINISH).exists():
-                said = self._try(work, said)
+                said = self._try(partial(work, self._over), said)
             pause = min(2 * pause, LONGEST_PAUSE) if said else TICK_SECONDS
 
     def _find_partner(self) -> Messenger | None:

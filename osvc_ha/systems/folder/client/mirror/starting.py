@@ -21,6 +21,7 @@ from osvc_ha.systems.folder.state import FORMATTED, MADE, Desired, Device, Pairi
 
 from . import process
 from .disk import MirrorDisk
+from .journals import flag_databases
 from .partners import find_nearest, make_pair
 from .programs import copy_tree
 
@@ -87,6 +88,9 @@ class _Start:
         with self._borrowing_former("" if is_ahead else former):
             if former or self._disk.has_plain_data():
                 copy_tree(data.resolve(), self._disk.file_system.live, is_ahead, self._host)
+        # After a copy ahead, the sender has seen each change.
+        if self._disk.read().pairing.stage != FORMATTED:
+            flag_databases(self._disk.file_system.live)
         stage = FORMATTED if is_ahead else MADE
         self._host.replace(self._config.runtime(process.STAGE), stage)
         if not self._host.wait(lambda: self._disk.read().pairing.stage == stage, CONNECT_SECONDS, 0.1):

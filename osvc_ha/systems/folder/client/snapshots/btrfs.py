@@ -9,12 +9,13 @@ import ctypes
 import errno
 import os
 import struct
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-LIBC = ctypes.CDLL(None, use_errno=True)
+from osvc_ha.machine.libc import LIBC
+from osvc_ha.machine.untrusted import open_directory
+
 # The direction bits of a request differ between CPUs.
 NONE, READ, WRITE = (1 << 29, 2 << 29, 4 << 29) if os.uname().machine.startswith(("ppc", "mips", "sparc")) else (0, 2 << 30, 1 << 30)
 BOTH = READ | WRITE
@@ -63,21 +64,12 @@ class Device(NamedTuple):
     allocated: int
 
 
-@contextmanager
-def _open_directory(path: Path) -> Iterator[int]:
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
-
-
 def _call(path: Path, request: Request, *values: object, tolerated: int = 0) -> tuple[Any, ...]:
     """Return the argument's fields after the call. Those that are not given begin as zeros."""
     layout = struct.Struct(f"={request.layout}")
     argument = ctypes.create_string_buffer(layout.pack(*values, *layout.unpack(bytes(layout.size))[len(values) :]))
     code = ctypes.c_ulong(request.direction | layout.size << 16 | 0x94 << 8 | request.number)
-    with _open_directory(path) as descriptor:
+    with open_directory(path) as descriptor:
         if LIBC.ioctl(descriptor, code, argument) < 0 and (number := ctypes.get_errno()) != tolerated:
             raise OSError(number, os.strerror(number), str(path))
     return layout.unpack_from(argument)
@@ -105,7 +97,7 @@ def create_subvolume(path: Path) -> None:
 
 def take_snapshot(source: Path, target: Path, writable: bool = False) -> None:
     """Take a snapshot. It is on the disk when this returns."""
-    with _open_directory(source) as descriptor:
+    with open_directory(source) as descriptor:
         _call(target.parent, SNAP_CREATE_V2, descriptor, 0 if writable else READ_ONLY, os.fsencode(target.name))
 
 
