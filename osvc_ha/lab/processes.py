@@ -43,7 +43,7 @@ LONGEST_REST = 1.0
 class Reserved:
     """Loopback addresses and a block of free ports, reserved until closed.
 
-    addresses: as many as asked, such as 127.0.100.1, .2, .3. ports: consecutive, free on each address, and in no other reservation.
+    addresses: as many as asked, such as 127.0.100.1, .2, .3. ports: consecutive, free on every address, and in no other reservation.
     """
 
     def __init__(self, addresses: tuple[str, ...], ports: tuple[int, ...], *guards: socket.socket) -> None:
@@ -75,7 +75,7 @@ def reserve(addresses: int = 3, ports: int = 16, prefer: str = "") -> Reserved:
             continue
         names = tuple(f"{network}.{last}" for last in range(1, addresses + 1))
         for block in _list_blocks(ports, FIRST_PORT + PORTS_APART * int(network.rpartition(".")[2])):
-            guards = _guard_ports(block) if all(_free(address, port) for port in block for address in names) else None
+            guards = _guard_ports(block) if all(map(_is_free, block)) else None
             if guards is not None:
                 return Reserved(names, block, guard, *guards)
         guard.close()
@@ -101,8 +101,9 @@ def _guard_ports(ports: Sequence[int]) -> list[socket.socket] | None:
     return guards
 
 
-def _free(address: str, port: int) -> bool:
-    probe = _bind(address, port)
+def _is_free(port: int) -> bool:
+    """On every address, because a replica that a killed run has left elsewhere would connect to a new server on this port."""
+    probe = _bind("", port)
     if probe is not None:
         probe.close()
     return probe is not None

@@ -60,6 +60,12 @@ def test_long_tests_are_named_when_they_are_left_out(suite):
     assert suite({}).passed == suite({}, "--check", "--system", "redis").passed == [f"{long}::test_it", f"{usual}::test_it"]
 
 
+def test_a_single_test_can_be_long(suite):
+    """Its neighbours in the file still run."""
+    both = f"{PASSES}\nimport pytest\n@pytest.mark.long\ndef test_slowly(): pass\n"
+    assert suite({"live/redis/test_a.py": both}, "--skip-long").passed == ["live/redis/test_a.py::test_it"]
+
+
 def test_a_unit_test_that_starts_a_server_fails(suite):
     """The message names the folder where the test belongs."""
     if not shutil.which("redis-server"):

@@ -90,6 +90,7 @@ def test_senders_that_are_replaced_have_not_died(nodes):
     assert nodes.sh("n1", "ls /run/osvc_ha/servers") == ""
 
 
+@pytest.mark.long
 def test_of_two_active_nodes_the_later_one_wins_and_the_other_sets_its_writes_aside(nodes):
     """One broken link is not enough for a second start."""
     assert "still gets copies from n1" in nodes.attempt("n2", "start", lost=["n1"]).err

@@ -26,6 +26,7 @@ def two(make_group):
     return made
 
 
+@pytest.mark.long
 def test_m7_a_stop_hands_over_to_it_and_the_set_is_changed_through_it(two):
     """n1 stops, n3 is the next primary, FOLLOW removes n1 there, and the START of n1 enters it there again."""
     with two.writer("own") as load:

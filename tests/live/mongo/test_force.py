@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from osvc_ha.planner.types import Status, Verb
 
 OSVC_HA = str(Path(sys.executable).with_name("osvc-ha"))
@@ -64,6 +66,7 @@ def test_m2_with_logins(secured, logins, tmp_path):
     assert load.lost() == alone.lost() == set()
 
 
+@pytest.mark.long
 def test_m2_with_tls(make_group, certificates, logins):
     """TLS and logins: without the TLS keywords the survivor does not answer, and the sentence asks for them; with them writes come back."""
     group = make_group(**logins)

@@ -26,6 +26,7 @@ def voters_seen(group, node, verb, **keywords):
     return seen
 
 
+@pytest.mark.long
 def test_m6_a_fourth_enters_without_a_vote_and_takes_over_that_of_a_third_that_went(four):
     """An instance moves from n3 to n4: n4 has the data before n3 is removed, and there are three votes before and after."""
     four.placed.add("n4")

@@ -169,6 +169,7 @@ def leads(group, head, other):
         return False
 
 
+@pytest.mark.long
 def test_a_mongod_that_hangs_on_the_first_node_keeps_nobody_from_following(make_group):
     """n1's is stopped (SIGSTOP) and another is primary: n1's follower stays the one writer and goes on, and its status says what hangs."""
     # The keyword's default. With the 2 s of the other tests, which are MongoDB's own time between heartbeats, n2 stands down now and then.

@@ -31,6 +31,7 @@ def cut_off(file):
     return half
 
 
+@pytest.mark.long
 def test_redis_is_restored_from_the_backup_of_a_replica(redis):
     """Not of one that still copies. A group that serves is not overwritten, and the old data is kept."""
     redis.start(*redis.nodes)
@@ -148,6 +149,7 @@ def test_a_file_of_an_earlier_release_is_listed_verified_and_restored(redis):
         assert redis.at("n1").get("order") == value
 
 
+@pytest.mark.long
 def test_mongo_is_restored_into_a_new_service_with_another_password(mongo):
     """With the application's user. A set that has databases is refused."""
     if why := why_missing("mongodump"):

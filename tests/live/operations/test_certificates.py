@@ -15,6 +15,7 @@ from tests.support.inputs.dated_certificates import issue, write_pem
 pytestmark = pytest.mark.timeout(400)
 
 
+@pytest.mark.long
 def test_redis_takes_renewals_of_all_nodes_at_once_and_refuses_a_wrong_name(redis):
     """A client keeps its connection, and never two Sentinels are away. HAProxy's copy is renewed, too."""
     for node in redis.nodes:

@@ -82,6 +82,7 @@ def test_lost_writes_fail_a_drill_and_a_killed_drill_leaves_nothing(redis):
     wait_until("n1 answers, and has no key", lambda: redis.role("n1") and not master.keys(), 60)
 
 
+@pytest.mark.long
 def test_a_clock_jump_and_an_unwritable_page_spoil_no_verdict(redis):
     """An hour passes at the fault, and the page cannot be written. A fault of the whole machine is refused with a snapshot."""
     redis.bring_up("n1")
@@ -98,6 +99,7 @@ def test_a_clock_jump_and_an_unwritable_page_spoil_no_verdict(redis):
     assert re.search(r"passed.*writer +\d\d?\.\d\d s.*jumped by \+3600 s.*page.html: cannot be written", drill.log.read_text(), re.S)
 
 
+@pytest.mark.long
 def test_a_paused_mongo_primary_loses_nothing(mongo):
     """The election is found in mongod's log."""
     mongo.start(*mongo.nodes)

@@ -80,6 +80,7 @@ def await_heir(lab):
     return sorted(("n2", "n3"), key=is_master)
 
 
+@pytest.mark.long
 def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_image, module, agent_keys):
     """The old server kept nothing on its disk. The members are killed, given a wrong image and a new password, restored, and purged."""
     flags = "--save", "", "--requirepass", "two words", "--loadmodule", module, "argument", *FLAGS, *READER
@@ -169,6 +170,7 @@ def test_a_redis_that_would_change_is_refused(redis, engine, redis_image, flags,
         load_adoption("redis").survey(read_config(redis), old, redis.host)
 
 
+@pytest.mark.long
 def test_a_mongod_goes_on_as_a_replica_set_with_its_users(mongo, engine, mongo_image):
     """A driver has the URL of a single server. The image's own tools take and verify the backup, because the node has none."""
     mongo.nodes = mongo.scope = ("n1", "n2")

@@ -144,6 +144,7 @@ def test_the_journal_has_the_fields(redis):
     assert "osvc-ha" in Host().run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", script, "sh", *watch], 60).out
 
 
+@pytest.mark.long
 def test_the_last_outage_is_exported_after_a_failover(redis):
     """By the follower whose master has died, and not before."""
     redis.start(*redis.nodes)

@@ -12,6 +12,7 @@ from osvc_ha.lab.scenes import run_under
 pytestmark = pytest.mark.timeout(400)
 
 
+@pytest.mark.long
 def test_no_client_of_redis_fails_however_often_a_rotation_is_interrupted(redis):
     """A restart in between keeps both passwords. Afterwards the old one is refused, and the master can be moved."""
     redis.own_passwords("old")
@@ -58,6 +59,7 @@ def test_mongo_gets_its_password_after_an_interruption(mongo):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.long
 def test_mongo_gets_another_keyfile_while_it_serves(mongo):
     """The command is killed on its way, and a third key is refused until it has been repeated. Then the old key is refused."""
     mongo.own_passwords("secret")

@@ -12,6 +12,7 @@ from osvc_ha.lab.scenes import run_under
 pytestmark = pytest.mark.timeout(400)
 
 
+@pytest.mark.long
 def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
     """n3 is preferred for the move, and no follower may undo that meanwhile. No acknowledged write is lost."""
     redis.bring_up("n1")
@@ -39,6 +40,7 @@ def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
     assert redis.outside(f"switchover {redis.path} --to n2 --yes").code == 4 and redis.await_master() == "n3"
 
 
+@pytest.mark.long
 def test_the_mongo_primary_goes_to_the_named_node_and_back(mongo):
     """MongoDB alone would choose the first secondary, and would not elect the old primary again at once."""
     mongo.give("mongo", prefer_first=False, election_timeout=5200)

@@ -68,6 +68,7 @@ def test_a_backup_and_its_wal_are_restored(lab, repository):
     assert original == {file: file.stat().st_mtime_ns for file in repository.glob("*/demo.pg/**/*")}
 
 
+@pytest.mark.long
 def test_a_gap_after_a_failover_is_a_warning_until_the_next_backup(lab, repository):
     """The repository is away while the leader goes. No restore ends at the gap unasked, and the follower takes the backup."""
     old, new = lab.begin("n1", "n2")

@@ -77,6 +77,7 @@ def test_each_application_has_its_own_database_from_its_start_to_its_purge(lab):
     assert lab.sql("n1", "SELECT datname FROM pg_database WHERE oid > 16000 ORDER BY 1").split() == ["mine", "tenant", "wiki"]
 
 
+@pytest.mark.long
 def test_a_login_is_made_although_the_leader_changes_meanwhile(lab):
     """A lock holds the first try between its roles and its database, until the leader stops."""
     old, heir = lab.begin("n1", "n2")

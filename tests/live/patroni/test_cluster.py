@@ -74,6 +74,7 @@ def test_e1_old_data_does_not_lead(lab, agent_keys):
     assert lab.sql(lab.await_master(), "TABLE late") == "7"
 
 
+@pytest.mark.long
 def test_a_planned_move_fails_no_client_of_a_pooler(lab):
     """Not even on the node whose instance stops."""
     lab.give("patroni", pooler_port=lab.ports["pooler"])
@@ -155,6 +156,7 @@ def test_patroni_reaches_an_etcd_whose_ca_has_no_key_usage(lab):
     assert lab.sql("n1", "SELECT pg_is_in_recovery()") == "f"
 
 
+@pytest.mark.long
 def test_a_drill_kills_the_leader_and_leaves_no_table(lab):
     """Its follower starts it again."""
     leader, replica = lab.begin("n1", "n2")
@@ -167,6 +169,7 @@ def test_a_drill_kills_the_leader_and_leaves_no_table(lab):
     assert lab.sql(lab.await_master(), "SELECT count(*) FROM pg_stat_user_tables") == "0"
 
 
+@pytest.mark.long
 def test_a_new_password_fails_no_commit_and_outlives_a_move(lab):
     """The rotation is interrupted twice. An application gets through the pooler, although no follower runs."""
     lab.own_passwords(lab.password_file.read_text())

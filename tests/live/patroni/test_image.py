@@ -71,6 +71,7 @@ def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
             lab.await_said("n1", words)
 
 
+@pytest.mark.long
 def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engine):
     """Until then the members run the old image. All logins and settings outlive the upgrade, and so does the old data."""
     newer = other_version("postgresql-17")
@@ -96,6 +97,7 @@ def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engi
     assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)
 
 
+@pytest.mark.long
 def test_a_new_database_is_backed_up_verified_and_restored(lab, engine, agent_keys):
     """The node's pgBackRest archives and restores inside the image. The member has TLS, gets a new password, and can save a file too."""
     lab.nodes = lab.scope = ("n1",)

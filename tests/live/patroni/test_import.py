@@ -23,6 +23,7 @@ def serves_after_a_move(lab, node):
     return leader
 
 
+@pytest.mark.long
 def test_a_cluster_of_debian_keeps_its_data_and_settings(lab):
     """Also those of conf.d. What Patroni would reset is refused first, and the old files stay as they are."""
     home, version = lab.home("debian"), find_programs().parent.name
@@ -50,6 +51,7 @@ def test_a_cluster_of_debian_keeps_its_data_and_settings(lab):
     assert before == {file: file.stat().st_mtime_ns for file in home.rglob("*")}
 
 
+@pytest.mark.long
 def test_the_database_of_the_postgres_system_gets_two_replicas(lab):
     """As postgres-drbd.conf makes it, on a node that is not the first."""
     old = Server(lab.run, lab.addresses["n2"], lab.ports["postgres"], "old")

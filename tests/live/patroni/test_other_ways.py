@@ -110,6 +110,7 @@ def test_a_listener_follows_the_name_of_a_managed_server(lab):
         lab.await_said("n3", "shop.db.example.com fails the check", "haproxy")
 
 
+@pytest.mark.long
 def test_a_patroni_that_a_container_runs_is_followed(lab):
     """As Spilo's, it begins without synchronous mode. The container ends after osvc_ha's stop."""
     lab.nodes = ("n1", "n2")
@@ -126,6 +127,7 @@ def test_a_patroni_that_a_container_runs_is_followed(lab):
     lab.await_sql("n1", f"{WHERE} FROM kept", lab.addresses["n2"], lab.write_port)
 
 
+@pytest.mark.long
 def test_two_groups_of_citus_share_a_scope(lab):
     """Each has its own leader, listener and keys. Patroni has PostgreSQL load a library `citus`, so another one gets that name."""
     libraries = lab.home("libraries")

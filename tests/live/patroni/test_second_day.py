@@ -39,6 +39,7 @@ def test_with_tls_nothing_is_plain_and_a_renewal_is_taken(lab):
     lab.await_sql("n1", "SELECT inet_server_addr()", lab.addresses[replica], lab.write_port)
 
 
+@pytest.mark.long
 def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     """The leader before it is refused. Settings stay, those of a person in etcd too, and so does the old data."""
     newer = other_version("postgresql-17")
@@ -61,6 +62,7 @@ def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)
 
 
+@pytest.mark.long
 def test_a_failed_upgrade_names_its_cause_and_the_old_version_serves_again(lab):
     """A column has an option that the new version does not know."""
     newer, lab.nodes = other_version("postgresql-17"), ("n1",)

@@ -21,6 +21,7 @@ postgresql:
 """
 
 
+@pytest.mark.long
 def test_settings_are_in_force_or_reported(lab):
     """Rules hold, and no key is shown. One command raises a limit and lowers another. What ALTER SYSTEM overrules is named."""
 

@@ -77,6 +77,7 @@ def test_e12_the_leaders_of_etcd_and_postgres_part(lab):
     assert not lab.patroni("n1") and lab.role("n1") == "master"
 
 
+@pytest.mark.long
 def test_e9_a_replica_whose_wal_is_gone_says_so_and_is_copied_anew(lab):
     """The leader's disk does not fill for it. One node's clock is ten minutes ahead all the while. In the end the replica leaves."""
     small = "bootstrap: {dcs: {postgresql: {parameters: {wal_keep_size: 16MB}}}}"

@@ -19,7 +19,7 @@ from osvc_ha.planner.registry import SYSTEMS
 TESTS = Path(__file__).parents[2]
 # Folder -> level. The slowest level comes first, so that the many quick files fill the gaps at the end of a run.
 FOLDERS = {"agents": "agent", "drbd": "drbd", "live": "live", "": "unit"}
-# A folder of this name, at any level, has tests that `make test` leaves to `make test ALL=1`.
+# `make test` leaves the tests with this mark to `make test ALL=1`. A folder of this name gives it to all of its tests.
 LONG = "long"
 SMOKE = TESTS / "live" / "smoke"
 OWN_NODES = ("drbd/long/test_demo.py", "drbd/test_kernel.py")
@@ -60,18 +60,21 @@ def is_about(item: pytest.Item, system: str) -> bool:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--check", action="store_true", help="only the unit tests and tests/live/smoke")
-    parser.addoption("--skip-long", action="store_true", help=f"skip the tests in the folders named {LONG}")
+    parser.addoption("--skip-long", action="store_true", help=f"skip the tests that are marked {LONG}")
     parser.addoption("--system", choices=SYSTEMS, help="with --check: also this system's tests on real servers")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     for folder, level in FOLDERS.items():
         config.addinivalue_line("markers", f"{level}: given to the tests in tests/{folder}")
+    config.addinivalue_line("markers", f"{LONG}: runs only without --skip-long")
     sys.addaudithook(_refuse_servers)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     item.add_marker(level_of(item.path))
+    if item.path.parent.name == LONG:
+        item.add_marker(LONG)
 
 
 @pytest.hookimpl(trylast=True)
@@ -107,7 +110,7 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     level = level_of(item.path)
-    if item.path.parent.name == LONG and item.config.getoption("skip_long"):
+    if item.get_closest_marker(LONG) and item.config.getoption("skip_long"):
         pytest.skip("long tests: `make test ALL=1` runs them too")
     if why_not(level):
         pytest.skip(f"{level} level: {why_not(level)}")

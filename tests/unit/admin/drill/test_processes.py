@@ -56,14 +56,14 @@ def test_a_large_block_leaves_the_ports_of_the_next_network_alone() -> None:
 
 
 def test_reserved_ports_are_free_on_every_address(reserved: Reserved) -> None:
-    """A block with a port that somebody listens on is passed over, and none is one that clients get."""
+    """A block with a port that somebody listens on is passed over, also at an address beyond the reserved ones. No client gets them."""
     network = reserved.addresses[0].rpartition(".")[0]
     taken = reserved.ports[1]
     with socket.create_server((f"{network}.3", taken)):
         assert listening(f"{network}.3", taken)
         reserved.close()
-        with reserve(3, 4, prefer=network) as other:
-            assert other.addresses[2] == f"{network}.3" and taken not in other.ports
+        with reserve(1, 4, prefer=network) as other:
+            assert other.addresses == (f"{network}.1",) and taken not in other.ports
             assert all(Host().bindable(address, port) for address in other.addresses for port in other.ports)
             assert max(other.ports) < 32768
     assert not listening(f"{network}.3", taken)
