@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from osvc_ha.cluster.folder_warnings import ONE_COPY, URGENT
 from osvc_ha.cluster.freezes import Report, Reports
 from osvc_ha.cluster.reasons import DOWN, of_instances, state_of, waits_for_import
 from osvc_ha.cluster.types import Cluster, Instance, Object
@@ -40,8 +41,6 @@ MOVE_KEPT_SECONDS = 600.0
 ANNOUNCING = ("maintenance", "upgrade", "shutting", "shutdown", "draining")
 MOST_NAMED = 10
 LAGGING = re.compile(r"the copy on (\S+) is not current")
-ONE_COPY = "the folder has only one copy"
-FOLDER_TROUBLE = re.compile(r"no disk with the folder's data answers|is read-only after an error|is nearly full, although")
 BACKUP_TROUBLE = re.compile(r"the (?:backup|verification) (?:failed|has run for)|no backup has run")
 EXPIRING = re.compile(r"the certificate (.+?) of .+ (expire[sd] on [^;]+);")
 
@@ -236,7 +235,7 @@ def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[tuple[str, Fi
                     yield f"{COPY} {path} {found[1]}", Finding(f"{told}; see `osvc-ha status {path}`", COPY_SECONDS, found[1])
                 elif text.startswith(ONE_COPY):
                     yield f"{COPY} {path}", Finding(f"{told}; see `osvc-ha status {path}`", COPY_SECONDS, node)
-                elif FOLDER_TROUBLE.search(text):
+                elif any(words in text for words in URGENT):
                     yield f"{FOLDER} {path}", Finding(told, WARNING_SECONDS, node)
                 elif BACKUP_TROUBLE.match(text):
                     yield f"{BACKUP} {path}", Finding(told, WARNING_SECONDS, node)

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from osvc_ha.cluster.folder_warnings import NO_DISK, ONE_COPY
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.systems.folder.state import FORMATTED, MADE, Actual, Desired, Device, Half, Pairing, Record
 
@@ -137,7 +138,7 @@ def list_warnings(actual: Actual, desired: Desired) -> Iterator[str]:
     troubles = [f"{node}: {standby.error}" for node, standby in actual.standbys.items() if standby.error]
     holders = list_holders(device, desired.local, find_partner(record.pairing, desired.local))
     if not holders:
-        yield "; ".join((f"no disk with the folder's data answers; bring back {' or '.join(record.pairing.holders)}", *troubles))
+        yield "; ".join((f"{NO_DISK}; bring back {' or '.join(record.pairing.holders)}", *troubles))
         if record.half.has_failed:
             yield f"a write to {desired.config.directory} has failed; make room on that disk, and restart {path}"
     elif device.is_suspended:
@@ -145,7 +146,7 @@ def list_warnings(actual: Actual, desired: Desired) -> Iterator[str]:
     elif len(holders) < 2 or holders != record.pairing.holders:
         is_copying = device.is_connected and "Diskless" not in (device.disk, device.peer_disk)
         then = ["the second one is being made"] if is_copying else troubles
-        yield "; ".join((f"the folder has only one copy, on {holders[0]}, and the service stops if that node is lost", *then))
+        yield "; ".join((f"{ONE_COPY}, on {holders[0]}, and the service stops if that node is lost", *then))
     else:
         yield from (f"writes would wait after the loss of another node: {trouble}" for trouble in troubles)
     if len(desired.peers) == 1:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOT_DISK, SNAPSHOTS
+from osvc_ha.cluster.folder_warnings import NEARLY_FULL, READ_ONLY
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.client.disk import RECORD, Disk
@@ -86,10 +87,10 @@ class MirrorDisk(Disk):
         if half.size and free < min(WARN_SHARE * total, WARN_BYTES):
             yield f"{self._home} has room for {half.spare // MB} MB more, and its disk has {free // MB} MB free; make room on that disk"
         if is_active and self.file_system.is_read_only:
-            yield f"{self.file_system.root} is read-only after an error; restart {self.config.path}"
+            yield f"{self.file_system.root} {READ_ONLY}; restart {self.config.path}"
         if is_active and self.file_system.is_mounted and is_stunted(self.file_system.measure_usage(), half.spare):
             why = "see /run/osvc_ha/mirrors/log" if half.device.is_current else "it grows when this node has its copy"
-            yield f"{self.config.data} is nearly full, although its disk has room; {why}"
+            yield f"{self.config.data} {NEARLY_FULL}; {why}"
         if half.port and not half.size:
             yield f"{self.resource.file} was removed; move {self.config.path} to another node"
 

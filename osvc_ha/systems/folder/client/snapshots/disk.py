@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from osvc_ha.cluster.folder_warnings import READ_ONLY
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -51,7 +52,7 @@ class SnapshotDisk(Disk):
     def _observe(self) -> Record:
         """After a failed write or a damaged tree, btrfs may answer any question with an error. The status and the stop have to go on."""
         if self.image.is_read_only:
-            warning = f"{self.image.root} is read-only after an error; make room, and restart {self.config.path}"
+            warning = f"{self.image.root} {READ_ONLY}; make room, and restart {self.config.path}"
             return Record(filled=True, active=self.config.runtime(ORDERS).exists(), warnings=(warning,))
         try:
             return self._observe_files()
