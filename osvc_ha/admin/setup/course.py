@@ -11,7 +11,7 @@ from osvc_ha.admin.operations.folders import advise_delay
 from osvc_ha.admin.setup import checkups, domains, mesh_steps, node_steps, proof, trust
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
 from osvc_ha.admin.setup.newcomers import list_missing
-from osvc_ha.admin.setup.plan import Plan, Wish, list_unnamed, make_plan
+from osvc_ha.admin.setup.plan import Plan, Wish, list_unnamed, make_plan, merge_warnings
 from osvc_ha.admin.setup.servers import Server, survey_server
 from osvc_ha.admin.setup.sessions import HopSession, Session
 from osvc_ha.admin.setup.software import AGENT_PACKAGE, Needs
@@ -114,7 +114,7 @@ class Course:
             mesh = self._retire_node(name, mesh)
         if newcomers or plan.leaving or not self._checkups:
             self._checkups = self._on_each(lambda server: server.ask(checkups.check_node, False), self._staying)
-        self.faults += [f"! {name}: {fault}" for name, checkup in self._checkups.items() for fault in checkup.faults]
+        self.faults += merge_warnings((name, fault) for name, checkup in self._checkups.items() for fault in checkup.faults)
         lacks = [f"! {name} cannot have a mirror: {checkup.lack}" for name, checkup in self._checkups.items() if checkup.lack]
         self.remarks += [*lacks, f"an import refuses until that is fixed. Or, {advise_delay(AGENT)}"] if lacks else []
         self._prove_agent()
@@ -257,10 +257,10 @@ class Course:
         found = self._on_each(lambda server: server.ask(checkups.check_node, True), self._staying)
         if all(checkup.is_settled for checkup in found.values()):
             self._checkups = found
-            self.remarks += [f"! {name}: {error}" for name, checkup in found.items() for error in checkup.errors]
+            self.remarks += merge_warnings((name, error) for name, checkup in found.items() for error in checkup.errors)
             return
         fixes = self.first.read_document("fixes", "doctor", "--fix", "--yes")["fixes"]
-        self.remarks += [f"! {fix['node']}: {fix['check']}: {fix['error']}" for fix in fixes if fix["error"]]
+        self.remarks += merge_warnings((fix["node"], f"{fix['check']}: {fix['error']}") for fix in fixes if fix["error"])
 
     def _await_serving(self, newcomers: Sequence[str]) -> None:
         self._say(f"{', '.join(newcomers)}: getting the projects and their data")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 
@@ -214,3 +214,11 @@ def _find_newer_etcd(server: Survey, plan: Plan) -> Survey | None:
 
 def _rank_version(version: str) -> list[int]:
     return [int(part) for part in version.partition("+")[0].split(".") if part.isdecimal()]
+
+
+def merge_warnings(warnings: Iterable[tuple[str, str]]) -> list[str]:
+    """Return one line for each text, with all nodes that have it. warnings: pairs of a node and a text."""
+    nodes: dict[str, list[str]] = {}
+    for node, text in warnings:
+        nodes.setdefault(text, []).append(node)
+    return [f"! {', '.join(sorted(names))}: {text}" for text, names in nodes.items()]

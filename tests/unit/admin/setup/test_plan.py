@@ -6,7 +6,7 @@ import pytest
 
 from osvc_ha.admin.setup.addresses import Network, choose_mesh, drop_member, set_stage
 from osvc_ha.admin.setup.newcomers import list_missing
-from osvc_ha.admin.setup.plan import Wish, describe_plan, list_unnamed, make_plan
+from osvc_ha.admin.setup.plan import Wish, describe_plan, list_unnamed, make_plan, merge_warnings
 from osvc_ha.admin.setup.software import PACKAGES, Needs, find_needs
 from osvc_ha.admin.setup.survey import Survey, parse_survey
 from osvc_ha.admin.setup.trust import Login, render_authorized_keys
@@ -188,3 +188,9 @@ def test_a_new_node_is_awaited_for_its_own_data_alone():
 def test_ubuntu_gets_drbd_for_its_kernel_and_for_later_ones(system, kernel, modules):
     """A provider's own kernel has no such package."""
     assert find_needs(bare("a", system=system, kernel_without_drbd=kernel), VERSION).modules == modules
+
+
+def test_a_warning_of_several_nodes_is_shown_once():
+    """Servers of one provider have the same troubles."""
+    found = [("c", "open files: refused"), ("a", "open files: refused"), ("a", "clock: behind")]
+    assert merge_warnings(found) == ["! a, c: open files: refused", "! a: clock: behind"]
