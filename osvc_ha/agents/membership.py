@@ -17,6 +17,7 @@ from osvc_ha.planner.errors import ApplyError, HaError
 
 AGENT = "3"
 UNIT = UNITS[AGENT]
+SPARE_STARTS = 3
 OM_SECONDS = 60.0
 JOIN_SECONDS = 120
 # Release candidates take the token itself after --token. Later agents take a file there, and name this variable in their help.
@@ -28,9 +29,18 @@ def start_agent(host: Host, seconds: float) -> None:
     if not _is_enabled(host):
         control_units(host, "unmask", UNIT)
         control_units(host, "enable", UNIT)
-    control_units(host, "start", UNIT)
+    _start_unit(host, "start")
     if not host.wait(lambda: _is_answering(host), seconds, 0.2):
         raise ApplyError(f"the agent does not answer after {seconds:g} s; see `journalctl -u {UNIT}`")
+
+
+def _start_unit(host: Host, verb: str) -> None:
+    """The vendor's unit kills a daemon that is silent for 5 s, as one is that starts on a busy machine."""
+    for _ in range(SPARE_STARTS):
+        with suppress(HaError):
+            control_units(host, verb, UNIT)
+            return
+    control_units(host, verb, UNIT)
 
 
 def stop_agent(host: Host) -> None:
@@ -43,7 +53,7 @@ def found_cluster(nodes: Sequence[str], settings: Sequence[str], host: Host, sec
     start_agent(host, seconds)
     set_cluster_keywords(settings, host)
     renew_certificate(nodes, host)
-    control_units(host, "restart", UNIT)
+    _start_unit(host, "restart")
     start_agent(host, seconds)
 
 

@@ -19,6 +19,7 @@ INIT = f"osvc-ha init {name_logins(*NODES)} --yes"
 NAME = f"tally.{ZONE}"
 PASSWORD = "from the provider's mail"
 QUESTION = re.compile(rb"(Trust it\?|Password of|Where should messages).*: $")
+FAILS_ONCE = "/etc/systemd/system/opensvc-server.service.d/once.conf"
 # It takes the order, and does nothing. A script would count as agent 2.1.
 LAZY_AGENT = 'int main(int count, char **words) { return count > 2 && !strcmp(words[2], "switch") ? 0 : execv("/usr/bin/om.real", words); }'
 
@@ -59,10 +60,12 @@ def read_screen(screen):
 
 
 def test_init_asks_what_it_needs_and_takes_the_vpn(servers):
-    """The laptop has never met n3, which knows only a password."""
+    """The laptop has never met n3, which knows only a password. The first start of n2's agent fails."""
     lab = servers
     for place, name in enumerate(NODES):
         connect_vpn(lab, name, NODES[:place])
+    lab.file("n2", FAILS_ONCE).parent.mkdir()
+    lab.file("n2", FAILS_ONCE).write_text("[Service]\nExecStartPre=/bin/sh -c '! mkdir /root/has-failed'\n")
     lab.shell("n3", f'echo "root:{PASSWORD}" | chpasswd; mv /root/.ssh/authorized_keys /root/keys')
     lab.shell("n3", "echo PermitRootLogin yes >>/etc/ssh/sshd_config; systemctl restart ssh")
     lab.run_on_laptop(f"ssh-keygen -f ~/.ssh/known_hosts -R {address_of('n3')}")
@@ -71,6 +74,7 @@ def test_init_asks_what_it_needs_and_takes_the_vpn(servers):
     assert all(question in shown for question in answers) and PASSWORD not in shown
     assert "the cluster is ready: n1 (100.64.0.1), n2 (100.64.0.2), n3 (100.64.0.3), connected by own0" in shown
     assert "osvc-ha" not in lab.shell("n1", "ip link")
+    assert lab.file("n2", "/root/has-failed").exists()
     lab.shell("n3", "cat /root/keys >>/root/.ssh/authorized_keys")
 
 
