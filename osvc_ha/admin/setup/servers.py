@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import math
 import shlex
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from importlib.resources import files
@@ -15,12 +17,14 @@ from osvc_ha.admin.setup.survey import Survey, parse_survey
 from osvc_ha.admin.setup.wheel import build_wheel
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine import peers
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.errors import ApplyError, ObserveError
 
 PROGRAM = "/opt/osvc-ha/bin/osvc-ha"
 CACHE = "/var/cache/osvc_ha"
 LOG = "/var/log/osvc-ha-init.log"
 SURVEY_SECONDS = 60.0
+STALL_SECONDS = 120.0
+PAUSE_SECONDS = 1.0
 # For a slow line, on top of the wait for apt.
 DOWNLOAD_SECONDS = 3600.0
 # A step of a command that was killed may still run. Servers that a step starts must not inherit the lock.
@@ -59,15 +63,27 @@ class Server:
     def ask[**Arguments, ResultT](
         self, function: Callable[Concatenate[Host, Arguments], ResultT], /, *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> ResultT:
-        """Call a function there, as ``Peer.ask`` does."""
+        """Call a function there, as ``Peer.ask`` does. It is called again while it cannot read the state, as from a busy agent."""
         request = peers.write_request(function, arguments, named)
+        give_up = math.inf
+        while True:
+            try:
+                return cast(ResultT, self._send_request(request, get_type_hints(function)["return"]))
+            except ObserveError as error:
+                # From the first failure on, because a step may have worked for minutes before it.
+                give_up = min(give_up, time.monotonic() + min(self.seconds, STALL_SECONDS))
+                if isinstance(error, peers.Unreached) or time.monotonic() >= give_up:
+                    raise
+            time.sleep(PAUSE_SECONDS)
+
+    def _send_request(self, request: str, kind: object) -> object:
         # Each of a step's own waits has the time limit, and its error says more than our silence would.
         done = self.session.run([*IN_TURN, PROGRAM, peers.COMMAND], 3 * self.seconds, request.encode())
         line = peers.find_answer(done.out)
         with peers.naming_node(self.name):
             if line is None:
                 raise ApplyError(f"osvc-ha has ended without an answer: {done.err.strip().rpartition('\n')[2]}; repeat this command")
-            return cast(ResultT, peers.convert_value(peers.read_answer(line).value, get_type_hints(function)["return"]))
+            return peers.convert_value(peers.read_answer(line).value, kind)
 
     def run(self, *words: str, given: str = "") -> Completed:
         """Run a command of osvc-ha there."""
