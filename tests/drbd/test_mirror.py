@@ -32,7 +32,8 @@ def list_synced_directories(lab, name, top):
 def test_a_plain_folder_becomes_a_mirror_that_takes_little_room(lab):
     """Nobody names a size, a port or a partner, and no block is copied for a first sync."""
     lab.sh("n1", f"mkdir -p {DATA}")
-    before = lab.write("n1", f"{FILES}; {PROGRAMS} commit old delete 1; {PROGRAMS} commit old wal 1; cd old; {LISTING}")
+    lab.write("n1", f"{FILES}; {PROGRAMS} commit old delete 1; {PROGRAMS} commit old wal 1")
+    before = lab.write("n1", f"cd old; {LISTING}")
     with lab.far_away("n3"):
         lab.do("n1", "start")
     lab.await_holders("n1", "n2")
